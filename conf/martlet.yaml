@@ -88,8 +88,14 @@ storage_port: 7000
 # The address that other nodes use to reach this one; empty for listen_address. Required if listen_address is 0.0.0.0.
 broadcast_address: ''
 
-# Which internode traffic is compressed: all, dc (between datacenters) or none.
+# Which internode traffic is compressed: all, dc (between datacenters), rack (also between racks) or none.
 internode_compression: dc
+
+# For experiments: delays all messages to other nodes, as if this node were slow. `martlet cluster slow` sets it.
+added_internode_delay: 0ms
+
+# For experiments: delays the messages to other datacenters, as if they were distant. `martlet cluster delay` sets it.
+added_inter_dc_delay: 0ms
 
 # Internode encryption with TLS 1.2 or 1.3.
 server_encryption_options:

@@ -67,6 +67,10 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case commitAtArrivalTime = "commit-at-arrival-time"
     case backupTearsGroups = "backup-tears-groups"
     case copyIsNewWrite = "copy-is-new-write"
+    case ignoreMissingAnswers = "ignore-missing-answers"
+    case overlookHungDisk = "overlook-hung-disk"
+    case backlogHoldsWindow = "backlog-holds-window"
+    case pendingRaisesQuorum = "pending-raises-quorum"
     case losePostingLists = "lose-posting-lists"
     case rankingSkipsTooMuch = "ranking-skips-too-much"
     case rankingTrustsIndex = "ranking-trusts-index"
@@ -168,6 +172,10 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .trustElementBehindGap: "an element keeps a large row alive although its tombstone was not read"
         case .chainOverlappingSSTables: "a read takes SSTables one after another although their rows overlap"
         case .copyIsNewWrite: "a driver's second copy of a serial write gets a new timestamp"
+        case .ignoreMissingAnswers: "the health of a peer is estimated only from the answers that arrive quickly"
+        case .overlookHungDisk: "a node does not notice that its own disk is slow or hangs"
+        case .backlogHoldsWindow: "an acknowledged write stays in the window until its last replica has answered"
+        case .pendingRaisesQuorum: "each pending replica raises the number of responses that a write needs"
         }
     }
 }

@@ -51,7 +51,7 @@ struct NodeCommand: AsyncParsableCommand {
         do {
             (configuration, notices) = try makeConfiguration()
             levels = try configuration.logLevels()
-            write = try NodeLogFile.writer(configuration[.logFile])
+            write = LogThread(try NodeLogFile.writer(configuration[.logFile])).write
         } catch let error as ConfigurationError {
             Terminal.write("Error: \(error)\n", to: .error)
             throw ExitCode.validationFailure

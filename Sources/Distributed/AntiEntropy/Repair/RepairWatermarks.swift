@@ -47,6 +47,7 @@ package final class RepairWatermarks: Sendable {
 
     /// Records that all replicas were in sync. May be called on any loop.
     package func note(_ table: UUID, _ tokens: ClosedRange<Token>, repairedAtSeconds seconds: Int64) {
+        invariant(seconds != RepairWatermarks.imported, "a repair's time is not mistaken for an import")
         noted.withLock { $0[table, default: TokenTimeMap()].raise(tokens, to: seconds) }
         known.change(table) { $0.raise(tokens, to: seconds) }
     }

@@ -45,8 +45,11 @@ struct PullPieces: Sendable {
 
 extension StreamReceiver.Part {
     /// A piece counts as fetched only for the same sources: a plan relies on each new replica succeeding its own.
-    var sourceFingerprint: UInt64 {
-        let bytes: [UInt8] = sources.sorted().flatMap(\.uuid.bytes)
+    ///
+    /// A fetch from several sources counts only for its own pull, and so for one version of a plan. The next version may
+    /// rely on it to stand in for a replica that has acknowledged writes since.
+    func sourceFingerprint(in pull: UUID) -> UInt64 {
+        let bytes: [UInt8] = sources.sorted().flatMap(\.uuid.bytes) + (sources.count > 1 ? pull.bytes : [])
         return Murmur3.hash(bytes.span.bytes).low
     }
 }

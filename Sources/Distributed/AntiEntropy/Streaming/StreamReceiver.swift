@@ -23,8 +23,13 @@ package final class StreamReceiver: Sendable {
         package var ranges: TokenRanges
         /// In this order. At most the first is copied, and the others send only what differs.
         package var sources: [NodeID]
+        /// A nearby receiver of the same ranges. What it has completely fetched is copied from it instead of the first source.
+        package var importer: NodeID?
 
-        package init(tables: [UUID], ranges: TokenRanges, sources: [NodeID]) {
+        fileprivate var peers: [NodeID] { (importer.map { [$0] } ?? []) + sources }
+
+        package init(tables: [UUID], ranges: TokenRanges, sources: [NodeID], importer: NodeID? = nil) {
+            self.importer = importer
             self.tables = tables
             self.ranges = ranges
             self.sources = sources
@@ -41,6 +46,8 @@ package final class StreamReceiver: Sendable {
         package var includesPaxos: Bool
         /// Whether large tables are fetched in pieces that the range states record, so that a restart keeps them.
         package var isResumable: Bool
+        /// What later pulls will fetch. It counts for the progress and the disk space.
+        package var laterParts: [Part] = []
 
         package init(id: UUID, title: String, parts: [Part], includesPaxos: Bool, isResumable: Bool = false) {
             self.isResumable = isResumable
@@ -137,7 +144,7 @@ package final class StreamReceiver: Sendable {
         try await run(pull.id, pull.title, runs.mapValues { TokenRanges($0) }) { control in
             for part in pull.parts {
                 let count: Int = part.tables.count + (pull.includesPaxos && paxosTable != nil ? 1 : 0)
-                for source in part.sources { control.note(source) { $0.tableTotal += count } }
+                for source in part.peers { control.note(source) { $0.tableTotal += count } }
             }
             try await LoopWork("check the space of a pull", on: host.loops[0], of: host) { [self] in
                 try await checkSpace(for: pull, control)
@@ -149,7 +156,7 @@ package final class StreamReceiver: Sendable {
     /// Measures what is left to fetch, and checks that it fits.
     private func checkSpace(for pull: Pull, _ control: PullControl) async throws {
         var units: [FetchedUnit] = []
-        for part in pull.parts {
+        for part in pull.parts + pull.laterParts {
             guard let source = part.sources.first else { continue }
             for table in part.tables {
                 let open: TokenRanges = try await openRanges(of: table, in: part, of: pull)
@@ -173,7 +180,8 @@ package final class StreamReceiver: Sendable {
 
     private func openRanges(of table: UUID, in part: Part, of pull: Pull) async throws -> TokenRanges {
         guard pull.isResumable, table != paxosTable else { return part.ranges }
-        return part.ranges.subtracting(try await engine.fetchedRanges(of: table, sources: part.sourceFingerprint))
+        return part.ranges.subtracting(
+            try await engine.fetchedRanges(of: table, sources: part.sourceFingerprint(in: pull.id)))
     }
 
     /// Fetches whatever one node has of a table, even if that node has lost data in the ranges itself. The watermarks
@@ -347,24 +355,32 @@ package final class StreamReceiver: Sendable {
             }
             for piece in try await skips(pull, table) ? [] : pieces {
                 control.pieces.withLock { $0.begunByteCount += byteCount }
-                try await fetch(piece, of: table, from: part.sources, pull.firstGoal, control, loop)
+                try await fetch(piece, of: table, for: part, pull.firstGoal, control, loop)
                 control.pieces.withLock { $0.finishedByteCount += byteCount }
                 // Comparing a small table again costs less than an edit of every manifest.
                 guard byteCount >= minimum / 4 else { continue }
                 try await saveWatermarks()
-                try await engine.noteFetched(piece, of: table, sources: part.sourceFingerprint)
+                try await engine.noteFetched(piece, of: table, sources: part.sourceFingerprint(in: pull.id))
             }
-            for source in part.sources { control.noteTableEnd(from: source) }
+            for source in part.peers { control.noteTableEnd(from: source) }
         }
         try await saveWatermarks()
     }
 
     private func fetch(
-        _ piece: TokenRanges, of table: UUID, from sources: [NodeID], _ firstGoal: TablePull.Goal,
+        _ piece: TokenRanges, of table: UUID, for part: Part, _ firstGoal: TablePull.Goal,
         _ control: PullControl, _ loop: any Loop
     ) async throws {
         var sourceStates: [StreamSourceState] = []
-        for source in sources {
+        if let importer = part.importer {
+            let unit = FetchedUnit(table: table, source: importer, ranges: piece)
+            let found: StreamSourceState = try await fetch(unit, control, loop, firstGoal, ifIncomplete: .skip)
+            if found.lacking.isEmpty {
+                reached(.streamFromImporter)
+                sourceStates.append(found)
+            }
+        }
+        for source in part.sources {
             let unit: FetchedUnit = FetchedUnit(table: table, source: source, ranges: piece)
             sourceStates.append(
                 try await fetch(

@@ -55,9 +55,14 @@ struct FeedQuorum {
     /// - Parameter silent: nodes not to query.
     func read(after position: FeedPosition, through: Int64, limit: Int, silent: Set<NodeID>) async throws -> Outcome {
         var attempt: Int = 1
+        var avoided: Set<NodeID> = try laggards(of: position.tokens, besides: silent)
         while true {
             do {
-                return try await readOnce(after: position, through: through, limit: limit, silent: silent)
+                return try await readOnce(
+                    after: position, through: through, limit: limit, silent: silent.union(avoided))
+            } catch CoordinationFailure.readFailed where !avoided.isEmpty {
+                // One of the others may be incomplete.
+                avoided = []
             } catch let failure as CoordinationFailure {
                 // Nodes learn of a ring change or a new feed at slightly different times.
                 guard case .readFailed(_, _, _, _, let reasons) = failure, attempt < FeedQuorum.attemptLimit,
@@ -67,6 +72,22 @@ struct FeedQuorum {
                 attempt += 1
             }
         }
+    }
+
+    /// Returns the replicas that are far behind, if all ranges have a quorum without them.
+    private func laggards(of tokens: ClosedRange<Token>, besides silent: Set<NodeID>) throws -> Set<NodeID> {
+        let parts: [Part] = try parts(of: tokens)
+        var found: Set<NodeID> = []
+        for (_, plan) in parts {
+            let rule: ConsistencyRequirement = plan.writeRule(level)
+            let alive: UInt64 = plan.positions { !silent.contains($0) } & rule.members
+            found.formUnion(plan.nodes(at: alive & ~shard.view.withoutLaggards(alive, of: plan, under: rule)))
+        }
+        if found.isEmpty { return found }
+        let isEnough: Bool = parts.allSatisfy { _, plan in
+            shortage(plan, plan.positions { !silent.contains($0) && !found.contains($0) }) == nil
+        }
+        return isEnough ? found : []
     }
 
     private func readOnce(after position: FeedPosition, through: Int64, limit: Int, silent: Set<NodeID>) async throws

@@ -42,6 +42,7 @@ final class ChangeLedger: @unchecked Sendable {
     /// Returns once this node will never again accept a change at or before `time`.
     func close(_ time: Int64) async throws {
         try await reserve(time)
+        invariant(time <= lease.load(ordering: .acquiring), "a closed time stays closed after a restart")
         clock.close(time)
     }
 

@@ -55,16 +55,18 @@ struct ChangePublisher {
             guard let table = node.tables.find(log), let plan = try? shard.view.plan(for: table, record.token) else {
                 return nil
             }
-            let targets: UInt64 = plan.positions(where: shard.view.isResponsive)
+            let (global, local): (ConsistencyRequirement, ConsistencyRequirement) = (
+                plan.writeRule(.quorum), plan.writeRule(.localQuorum)
+            )
+            let responsive: UInt64 = plan.positions(where: shard.view.isResponsive)
+            let quick: UInt64 = shard.view.withoutLaggards(responsive, of: plan, under: global)
+            let targets: UInt64 = attempt == 1 && local.isMet(by: quick) ? quick : responsive
             let body: [UInt8] = PublishRequest(log: log, placementEpoch: plan.placement, record: record).bytes
             let responses: [NodeID: [UInt8]] = await FeedResponseCollector.send(
                 .changePublish, plan.nodes(at: targets).map { ($0, body) }, timeout: ChangePublisher.timeout, node,
                 on: shard.replica.store.loop
             ).compactMapValues { try? $0.get() }
             let stored: UInt64 = plan.positions { responses[$0] == [] }
-            let (global, local): (ConsistencyRequirement, ConsistencyRequirement) = (
-                plan.writeRule(.quorum), plan.writeRule(.localQuorum)
-            )
             if [global, local].allSatisfy({ $0.isMet(by: stored) || !$0.isMet(by: targets) }) {
                 if global.isMet(by: stored) { return .quorum }
                 return local.isMet(by: stored) ? .localQuorum : nil

@@ -40,6 +40,7 @@ struct ChangeRecovery: Sendable {
         let ticket: WriteTicket = WriteTicket(.repair, truncation: truncation)
         for start in stride(from: 0, to: missed.count, by: ChangeRecovery.concurrentCount) {
             let group: [ChangeRecord] = missed[start...].prefix(ChangeRecovery.concurrentCount).map(\.record)
+            reached(.changeRecovered)
             try await concurrently(group, base) { try await repairRows(of: $0, in: $1.definition, replication) }
             try await concurrently(group, base) { try await changes.record($0.change, of: $1, ticket) }
         }

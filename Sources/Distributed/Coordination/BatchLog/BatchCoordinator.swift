@@ -142,22 +142,64 @@ package final class BatchCoordinator: @unchecked Sendable {
         view.topology.members(in: view.topology.localDatacenter).first { $0.id == view.local }
     }
 
-    private func candidates(_ level: Consistency) throws(CoordinationFailure) -> [NodeID] {
+    /// Returns the other nodes that can be endpoints: those without lag in order of preference, and the rest by their lag.
+    private func candidates(_ level: Consistency) throws(CoordinationFailure) -> (healthy: [NodeID], slow: [NodeID]) {
         let members: [Member] = view.topology.members(in: view.topology.localDatacenter)
         guard let local = localMember,
             members.contains(where: { $0.id != view.local && $0.state.isStaying })
-        else { return [view.local] }
+        else { return ([view.local], []) }
         let others = members.filter { $0.id != view.local && $0.state.isStaying && view.liveness.acceptsWrites($0.id) }
-        // An unresponsive node would only delay the batch.
-        let responsive: [Member] = others.filter { !view.isLastResort($0.id) }
-        var random = EntropyGenerator(host.entropy)
-        let ordered: [NodeID] = BatchlogEndpoints.ordered(
-            (responsive.isEmpty ? others : responsive).map { ($0.id, $0.rack) }, localRack: local.rack, &random)
-        if ordered.isEmpty {
+        if others.isEmpty {
             guard level == .any else { throw .unavailable(.one, required: 1, alive: 0) }
-            return [view.local]
+            return ([view.local], [])
         }
-        return ordered
+        let ranked: [(lag: UInt64, member: Member)] = Array(zip(view.lags(of: others.map(\.id)), others))
+        let lowest: UInt64 = ranked.map(\.lag).min() ?? 0
+        var random = EntropyGenerator(host.entropy)
+        let healthy: [NodeID] = BatchlogEndpoints.ordered(
+            ranked.filter { $0.lag == lowest }.map { ($0.member.id, $0.member.rack) }, localRack: local.rack, &random)
+        return (healthy, ranked.filter { $0.lag > lowest }.sorted { $0.lag < $1.lag }.map(\.member.id))
+    }
+
+    /// Sends a batch to its endpoints, and returns the timer that adds a spare one if they are late.
+    ///
+    /// - Parameter send: returns false if the batch cannot be sent to a node.
+    private func startEndpoints(
+        _ collector: BatchlogResponseCollector, _ level: Consistency, without lost: Set<NodeID>,
+        send: @escaping (NodeID) -> Bool
+    ) throws(CoordinationFailure) -> SpareTimer {
+        let (healthy, slow): ([NodeID], [NodeID]) = try candidates(level)
+        // With a single entry, a backup would lack the batch while that node is down. This node can hold the second.
+        let isLocalUsable: Bool =
+            healthy != [view.local] && localMember?.state.isStaying == true && view.localHealth == .healthy
+        var untried = ArraySlice((healthy + (isLocalUsable ? [view.local] : [])).filter { !lost.contains($0) })
+        func startNext() -> Bool {
+            while let node = untried.popFirst() {
+                guard send(node) else { continue }
+                collector.endpoints.append(node)
+                return true
+            }
+            return false
+        }
+        while collector.endpoints.count < BatchlogEndpoints.count, startNext() {}
+        untried += slow.filter { !lost.contains($0) }
+        while collector.endpoints.count < BatchlogEndpoints.count, let next = untried.first,
+            view.lags(of: [next] + healthy)[0] < PeerCondition.farBehindNanoseconds, startNext()
+        {}
+        // The entry must outlive this node if another can hold it at all.
+        if healthy != [view.local], collector.endpoints.allSatisfy({ $0 == view.local }) { _ = startNext() }
+        guard !collector.endpoints.isEmpty else { throw .unavailable(.one, required: 1, alive: 0) }
+        collector.expectedCount = collector.endpoints.count
+        view.spares.earn()
+        return SpareTimer(on: loop) { [view] in
+            guard collector.end == nil, let next = untried.first else { return true }
+            let nodes: [NodeID] = [next] + collector.endpoints
+            let lags: [UInt64] = view.lags(of: nodes)
+            let isForLaggard: Bool = zip(nodes, lags).contains { node, lag in
+                collector.isAwaited(node) && lag >= lags[0] &+ PeerCondition.farBehindNanoseconds
+            }
+            return view.spares.admits(isForLaggard: isForLaggard) && startNext()
+        }
     }
 
     /// - Returns: The endpoints, or nil if one of them reported a newer truncation or was added to `lost`.
@@ -165,26 +207,20 @@ package final class BatchCoordinator: @unchecked Sendable {
         _ batch: StoredBatch, _ level: Consistency, _ lost: inout Set<NodeID>, _ timeoutMilliseconds: UInt32,
         _ trace: RequestTrace?
     ) async throws(CoordinationFailure) -> [NodeID]? {
+        loop.mustBeCurrent()
         let collector = BatchlogResponseCollector(host.time)
-        var endpoints: [NodeID] = []
-        for node in try candidates(level) where endpoints.count < BatchlogEndpoints.count && !lost.contains(node) {
-            if startStoring(batch, at: node, collector, timeoutMilliseconds, trace) { endpoints.append(node) }
+        let spare: SpareTimer = try startEndpoints(collector, level, without: lost) { [self] in
+            startStoring(batch, at: $0, collector, timeoutMilliseconds, trace)
         }
-        guard !endpoints.isEmpty else { throw .unavailable(.one, required: 1, alive: 0) }
-        // With a single entry, a backup would lack the batch while that node is down.
-        if endpoints.count == 1, endpoints[0] != view.local, localMember?.state.isStaying == true,
-            startStoring(batch, at: view.local, collector, timeoutMilliseconds, trace)
-        {
-            endpoints.append(view.local)
-        }
-        collector.expectedCount = endpoints.count
+        defer { spare.cancel() }
         // A write to the local disk has no other deadline.
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
             collector.deadlinePassed()
         }
         defer { timer.cancel() }
-        let batchlogLevel: Consistency = endpoints.count == 1 ? .one : .two
+        let batchlogLevel: Consistency = collector.expectedCount == 1 ? .one : .two
         let outcome: BatchlogWriteOutcome = await collector.wait()
+        let (endpoints, required): ([NodeID], Int) = (collector.endpoints, collector.expectedCount)
         if let first = collector.firstStoredNanoseconds { noteStraggler(since: first) }
         switch outcome {
         case .stored: return endpoints
@@ -197,10 +233,10 @@ package final class BatchCoordinator: @unchecked Sendable {
             removeFromBatchlog(batch.id, endpoints, trace)
             return nil
         case .timedOut:
-            throw .writeTimedOut(.batchLog, batchlogLevel, received: collector.storedCount, required: endpoints.count)
+            throw .writeTimedOut(.batchLog, batchlogLevel, received: collector.storedCount, required: required)
         case .failed:
             throw .writeFailed(
-                .batchLog, batchlogLevel, received: collector.storedCount, required: endpoints.count,
+                .batchLog, batchlogLevel, received: collector.storedCount, required: required,
                 failures: collector.failures)
         }
     }
@@ -221,7 +257,7 @@ package final class BatchCoordinator: @unchecked Sendable {
                 do {
                     try await log.store(batch)
                     trace?.add("Storing the batch in the batchlog")
-                    collector.recordStored()
+                    collector.recordStored(at: node)
                 } catch ReplicaError.truncated(let stamp) {
                     collector.finish(.truncated(stamp))
                 } catch { collector.fail(node, .unknown) }
@@ -264,7 +300,10 @@ private enum BatchlogWriteOutcome: Sendable {
 private final class BatchlogResponseCollector: Awaited<BatchlogWriteOutcome>, ReplyReceiver, @unchecked Sendable {
     /// Set after all requests are sent, before any response can arrive.
     var expectedCount = 0
-    private(set) var storedCount = 0
+    /// The nodes that were sent the batch, including a spare.
+    var endpoints: [NodeID] = []
+    private var stored: [NodeID] = []
+    var storedCount: Int { stored.count }
     private(set) var failures: [NodeID: ReplicaFailure] = [:]
 
     /// When the first of several endpoints had stored the batch.
@@ -276,14 +315,17 @@ private final class BatchlogResponseCollector: Awaited<BatchlogWriteOutcome>, Re
         super.init()
     }
 
-    func recordStored() {
-        storedCount += 1
+    func isAwaited(_ node: NodeID) -> Bool { !stored.contains(node) }
+
+    func recordStored(at node: NodeID) {
+        invariant(isAwaited(node), "an endpoint of the batchlog counts once")
+        stored.append(node)
         if storedCount == expectedCount { finish(.stored) } else { firstStoredNanoseconds = time.monotonicNanoseconds }
     }
 
     func fail(_ node: NodeID, _ reason: ReplicaFailure) {
         failures[node] = reason
-        finish(.failed)
+        if endpoints.count - failures.count < expectedCount { finish(.failed) }
     }
 
     func deadlinePassed() { finish(.timedOut) }
@@ -291,7 +333,7 @@ private final class BatchlogResponseCollector: Awaited<BatchlogWriteOutcome>, Re
     func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .write : nil }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        if body.isEmpty { return recordStored() }
+        if body.isEmpty { return recordStored(at: node) }
         var reader = ByteReader(body)
         finish(.truncated((try? reader.readInt64()) ?? 0))
     }

@@ -333,6 +333,7 @@ package final class BatchLog: Sendable {
             ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
         guard failures.allSatisfy({ $0 == nil }) else { return false }
+        reached(.batchReplayed)
         shared.withLock { if isWhole { $0.counters.replayed += 1 } else { $0.waiting[batch] = reachable } }
         return isWhole
     }

@@ -35,6 +35,7 @@ package final class ChangeClock: Sendable {
 
     package func release(_ time: Int64) {
         state.withLock { state in
+            invariant(state.holdCounts[time] != nil, "the time of a change is released by its holder")
             if let count = state.holdCounts.removeValue(forKey: time), count > 1 { state.holdCounts[time] = count - 1 }
         }
     }

@@ -23,10 +23,11 @@ struct CommonCounterLeaders {
     func order(_ plan: ReplicaPlan, _ allowed: UInt64, _ level: Consistency) -> [Int] {
         let spansDatacenters: Bool = level == .quorum || level == .eachQuorum || level == .all
         let now: UInt64 = time.monotonicNanoseconds
+        let unusable: UInt64 = view.ranking(allowed, of: plan).unusable
         func rank(_ position: Int) -> (UInt64, Int, Int) {
             let node: NodeID = plan.set.node(at: position)
             let usableAtNanoseconds: UInt64 =
-                view.messages.isSilent(node) ? UInt64.max : max(now, avoidedUntilNanoseconds[node] ?? 0)
+                unusable >> UInt64(position) & 1 != 0 ? UInt64.max : max(now, avoidedUntilNanoseconds[node] ?? 0)
             return (usableAtNanoseconds, spansDatacenters || plan.set.isLocal[position] ? 0 : 1, position)
         }
         return (0..<min(plan.set.natural.count, ConsistencyRequirement.maximumReplicaCount))
@@ -34,7 +35,7 @@ struct CommonCounterLeaders {
             .sorted { rank($0) < rank($1) }
     }
 
-    /// A node that is overloaded or has a stalled disk still responds, so the failure detector does not mark it down.
+    /// A node that fails updates quickly is neither down nor slow.
     mutating func noteFailure(of node: NodeID) {
         let now: UInt64 = time.monotonicNanoseconds
         avoidedUntilNanoseconds = avoidedUntilNanoseconds.filter { $0.value > now }

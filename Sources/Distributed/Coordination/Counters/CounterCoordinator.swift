@@ -50,7 +50,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         let table: TableStore? = UUID(deltas.span.bytes).flatMap { replica.store.table($0) }
         let canLead: Bool = plan.isLocalReader && !isIncomplete(table, for: deltas)
         let hasFeed: Bool = table?.writeStages.contains(.feed) == true
-        if canLead, !hasFeed {
+        if canLead, !hasFeed, view.localHealth == .healthy {
             return try await lead(
                 deltas, plan, level, timeoutMilliseconds: timeoutMilliseconds, incarnation: incarnation, trace: trace)
         }
@@ -75,6 +75,8 @@ package final class CounterCoordinator: @unchecked Sendable {
                     if outcome == .overloaded { lastFailure = .overloaded }
                     continue
                 }
+                // The leader waits for the level, which takes longer than a write if it needs a distant or slow replica.
+                if level == .all || !level.isDatacenterLocal && plan.set.counts.count > 1 { link.leaveUntimed() }
                 let request: CounterRequest = CounterRequest(
                     level: level, limitMilliseconds: remaining - min(remaining / 10, 250), deltas: deltas,
                     incarnation: view.messages.formats >= .backups ? incarnation : nil)
@@ -118,19 +120,13 @@ package final class CounterCoordinator: @unchecked Sendable {
         return table.isIncomplete(token)
     }
 
-    /// Returns the candidate leaders in the order in which to try them: the local datacenter first, then the others.
-    /// Each group is shuffled to spread the load.
+    /// Returns the candidate leaders, best first. The healthy ones of the local datacenter are shuffled to spread the load.
+    /// There is no spare for a slow leader, because it may still apply the update.
     private func leaders(_ plan: ReplicaPlan, _ alive: UInt64) -> [Int] {
-        var localReplicas: [Int] = []
-        var remoteReplicas: [Int] = []
-        for position in 0..<min(plan.set.natural.count, ConsistencyRequirement.maximumReplicaCount)
-        where alive & 1 << UInt64(position) != 0 {
-            if plan.set.isLocal[position] { localReplicas.append(position) } else { remoteReplicas.append(position) }
-        }
+        let ranking: ReplicaRanking = view.ranking(alive, of: plan)
         var random = EntropyGenerator(host.entropy)
-        localReplicas.shuffle(using: &random)
-        remoteReplicas.shuffle(using: &random)
-        return localReplicas + remoteReplicas
+        let first: [Int] = Positions(ranking.healthy).filter { plan.set.isLocal[$0] }.shuffled(using: &random)
+        return first + ranking.order.filter { !first.contains($0) }
     }
 
     private func checkLeaderResponse(

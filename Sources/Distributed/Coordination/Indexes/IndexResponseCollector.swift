@@ -22,7 +22,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
     /// The unready replicas for which a spare was queried instead.
     private var replaced: [Int] = []
     /// Replicas that were queried and have neither responded nor failed.
-    private var awaited: UInt64 = 0
+    private(set) var awaited: UInt64 = 0
     var sendRequest: (Int) -> Void = { _ in }
 
     init(_ rule: ConsistencyRequirement, _ plan: ReplicaPlan, spare: [Int], isInOrder: Bool) {
@@ -37,9 +37,15 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
         sendRequest(position)
     }
 
-    /// Speculative retry: queries all spare replicas, because a response is overdue.
-    func speculate() {
-        while end == nil, !spare.isEmpty { query(spare.removeFirst()) }
+    /// The best replica that could stand in for an awaited one.
+    var nextSpare: Int? {
+        var spare: [Int] = spare
+        return end == nil ? rule.takeSpare(from: &spare, expected: responded) : nil
+    }
+
+    func querySpare(_ position: Int) {
+        spare.removeAll { $0 == position }
+        query(position)
     }
 
     func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }

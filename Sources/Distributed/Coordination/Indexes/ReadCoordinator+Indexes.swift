@@ -9,9 +9,15 @@ package import Storage
 /// least one of them has each update that met its level. The matching rows are then read normally at that level, so a
 /// stale entry on one replica only costs an extra read.
 extension ReadCoordinator {
-    /// The delay before the spare replicas are queried too. Searches are far slower than reads, so the read latency
-    /// estimate does not apply.
-    static let searchSpeculationDelay: Duration = .milliseconds(300)
+    /// When a search is late. Searches are far slower than reads, so the read latency estimate does not apply.
+    private static let lateSearchNanoseconds: UInt64 = 300_000_000
+
+    /// Counts a search for the `SpareBudget`, and calls `attempt` until it has sent a spare or needs none.
+    func speculateSearch(_ attempt: @escaping (_ isLate: Bool) -> Bool) -> SpareTimer {
+        view.spares.earn()
+        let late: UInt64 = host.time.monotonicNanoseconds &+ ReadCoordinator.lateSearchNanoseconds
+        return SpareTimer(on: loop) { [host] in attempt(host.time.monotonicNanoseconds >= late) }
+    }
 
     /// - Parameter plan: nil to search only the local data.
     /// - Throws: `CoordinationFailure`; `PlacementMoved` if the replicas and this node both know of a newer placement.
@@ -26,7 +32,7 @@ extension ReadCoordinator {
             if plan.placement < view.placementEpoch { throw PlacementMoved() }
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
-        let order: [Int] = scores.order(plan, alive) { view.isLastResort($0) }
+        let order: [Int] = view.ranking(alive, of: plan).order
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
         let collector = IndexResponseCollector(
             rule, plan, spare: order.filter { !chosen.contains($0) }, isInOrder: request.command.isInOrder)
@@ -34,8 +40,12 @@ extension ReadCoordinator {
             self.sendSearch(position, request, plan, collector, timeoutMilliseconds, trace)
         }
         for position in chosen { collector.query(position) }
-        let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) {
-            collector.speculate()
+        let speculation: SpareTimer = speculateSearch { [view] isLate in
+            guard let spare = collector.nextSpare else { return true }
+            let isForLaggard: Bool = view.ranking(alive, of: plan).isFarBehind(collector.awaited, spare: spare)
+            guard isLate || isForLaggard, view.spares.admits(isForLaggard: isForLaggard) else { return false }
+            collector.querySpare(spare)
+            return true
         }
         defer { speculation.cancel() }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {

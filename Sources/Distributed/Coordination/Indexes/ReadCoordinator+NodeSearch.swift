@@ -23,10 +23,17 @@ extension ReadCoordinator {
         let request: IndexSearchRequest = shared
         let collector = NodeResponseCollector(plans, level, asking: nodes)
         for id in nodes { search(id, request, collector, placement, timeoutMilliseconds, trace) }
-        let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchSpeculationDelay) { [self] in
-            for id in collector.addSpareReplicas(view.liveness) {
-                search(id, request, collector, placement, timeoutMilliseconds, trace)
+        let speculation: SpareTimer = speculateSearch { [self] isLate in
+            let (spares, isForLaggard): ([NodeID], Bool) = collector.spares(view)
+            if spares.isEmpty { return true }
+            // A search has earned one share of the budget, however many nodes it asks.
+            let cost: Int = SpareBudget.fullCost * spares.count / nodes.count
+            guard isLate || isForLaggard, view.spares.admits(cost: cost, isForLaggard: isForLaggard) else {
+                return false
             }
+            collector.markQueried(spares)
+            for id in spares { search(id, request, collector, placement, timeoutMilliseconds, trace) }
+            return true
         }
         defer { speculation.cancel() }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
@@ -60,13 +67,12 @@ extension ReadCoordinator {
         link.end()
     }
 
-    /// Narrows candidates to the healthy ones, and those to the local datacenter, as long as one remains.
+    /// Narrows candidates to those that are not far behind, in the local datacenter, and without lag, as long as one remains.
     private func preferred(_ candidates: UInt64, of plan: ReplicaPlan) -> UInt64 {
-        var healthy: UInt64 = 0
-        for position in 0..<plan.set.count where !view.isLastResort(plan.set.node(at: position)) {
-            healthy |= 1 << UInt64(position)
+        let ranking: ReplicaRanking = view.ranking(plan.alive(view.liveness), of: plan)
+        return [~ranking.farBehind, plan.readRule(.localOne).members, ranking.healthy].reduce(candidates) {
+            $0 & $1 == 0 ? $0 : $0 & $1
         }
-        return [healthy, plan.readRule(.localOne).members].reduce(candidates) { $0 & $1 == 0 ? $0 : $0 & $1 }
     }
 
     /// Returns a small set of live nodes that meets the consistency level in every range, preferring this node. Returns
@@ -121,18 +127,23 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
         queried = Set(nodes)
     }
 
-    /// Returns the other live replicas of the ranges that still lack responses, and marks them as queried.
-    func addSpareReplicas(_ liveness: Liveness) -> [NodeID] {
-        var added: [NodeID] = []
-        for (plan, rule) in parts where !isMet(plan, rule, by: answered) {
-            let alive: UInt64 = plan.alive(liveness) & rule.members
-            for position in 0..<plan.set.count where alive & 1 << UInt64(position) != 0 {
-                let node: NodeID = plan.set.node(at: position)
-                if queried.insert(node).inserted { added.append(node) }
+    /// Returns the other live replicas of the ranges that still lack responses, and whether those wait for a node that
+    /// is far behind.
+    func spares(_ view: ClusterView) -> (nodes: [NodeID], isForLaggard: Bool) {
+        var (spares, isForLaggard): ([NodeID], Bool) = ([], false)
+        for (plan, rule) in parts where end == nil && !isMet(plan, rule, by: answered) {
+            let alive: UInt64 = plan.alive(view.liveness) & rule.members
+            let ranking: ReplicaRanking = view.ranking(alive, of: plan)
+            let awaited: UInt64 = positions(of: queried.subtracting(answered), in: plan)
+            for position in Positions(alive & ~positions(of: queried, in: plan)) {
+                if ranking.isFarBehind(awaited, spare: position) { isForLaggard = true }
+                if !spares.contains(plan.set.node(at: position)) { spares.append(plan.set.node(at: position)) }
             }
         }
-        return added
+        return (spares, isForLaggard)
     }
+
+    func markQueried(_ nodes: [NodeID]) { queried.formUnion(nodes) }
 
     func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }
 
@@ -160,11 +171,11 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
     private func isMet(by nodes: Set<NodeID>) -> Bool { parts.allSatisfy { isMet($0.plan, $0.rule, by: nodes) } }
 
     private func isMet(_ plan: ReplicaPlan, _ rule: ConsistencyRequirement, by nodes: Set<NodeID>) -> Bool {
-        var positions: UInt64 = 0
-        for position in 0..<plan.set.count where nodes.contains(plan.set.node(at: position)) {
-            positions |= 1 << UInt64(position)
-        }
-        return rule.isMet(by: positions & rule.members)
+        rule.isMet(by: positions(of: nodes, in: plan))
+    }
+
+    private func positions(of nodes: Set<NodeID>, in plan: ReplicaPlan) -> UInt64 {
+        Positions(plan.allPositions).reduce(0) { nodes.contains(plan.set.node(at: $1)) ? $0 | 1 << UInt64($1) : $0 }
     }
 
     var response: IndexResponse { IndexResponse(joining: responses) }

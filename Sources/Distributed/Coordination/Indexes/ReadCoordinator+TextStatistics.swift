@@ -73,7 +73,10 @@ extension ReadCoordinator {
             let live: [NodeID] = liveReplicas(range.plan, level)
             let notFailed: [NodeID] = live.filter { !failed.contains($0) }
             let candidates: [NodeID] = notFailed.isEmpty ? live : notFailed
-            if let index = assignments.firstIndex(where: { candidates.contains($0.node) }) {
+            let healthy: [NodeID] = Positions(view.preferredReaders(of: range.plan)).map(range.plan.set.node(at:))
+            if let index = assignments.firstIndex(where: {
+                candidates.contains($0.node) && ($0.node == candidates.first || healthy.contains($0.node))
+            }) {
                 assignments[index].ranges.append(range)
             } else if let node = candidates.first {
                 assignments.append((node, [range]))
@@ -88,7 +91,7 @@ extension ReadCoordinator {
     /// Returns the live replicas, best first.
     private func liveReplicas(_ plan: ReplicaPlan, _ level: Consistency) -> [NodeID] {
         let alive: UInt64 = plan.alive(view.liveness) & plan.readRule(level).members
-        return scores.order(plan, alive) { view.isLastResort($0) }.map(plan.set.node(at:))
+        return view.ranking(alive, of: plan).order.map(plan.set.node(at:))
     }
 
     private func search(

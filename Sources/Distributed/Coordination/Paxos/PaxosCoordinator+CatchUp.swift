@@ -36,6 +36,7 @@ extension PaxosCoordinator {
         // Replicas reject rows from a replica that has missed a truncation.
         if round.pages.values.contains(where: { $0.truncation > span.oldest }) { return decision }
         run.trace?.add("Copying the rows of ballot \(decision.ballot.uuid) to replicas that missed its commit")
+        reached(.paxosCopiesOldDecision)
         let outline = try DecisionOutline(decision.mutation)
         if let deletions = outline.deletions {
             guard await deliver([deletions], span, to: round.promised & ~holders, run) else { return nil }

@@ -1,6 +1,7 @@
 import Cluster
 import DataModel
 import Environment
+import Primitives
 
 /// The prepare, propose and commit phases.
 extension PaxosCoordinator {
@@ -22,6 +23,7 @@ extension PaxosCoordinator {
         guard let placement = replica.placement, let plan = placement.plan(of: run.request.table, run.request.token),
             plan.set.fingerprint != run.plan.set.fingerprint
         else { return }
+        reached(.paxosFollowsPlacement)
         try run.switchPlan(plan, local: view.local)
     }
 
@@ -86,7 +88,8 @@ extension PaxosCoordinator {
         // A keyspace that had no replicas has no owners to read from.
         let gaining: UInt64 = plan.set.isHandedOver || plan.readers == 0 ? 0 : ~plan.readers
         let collector = PaxosResponseCollector(
-            PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop)
+            PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop
+        ) { [view] in view.ranking(targets, of: plan).replaceable(of: targets, under: run.rule) }
         let limit: Duration = run.remainingTime(host.time)
         run.trace?.add(ballot.isNone ? "Reading without a ballot" : "Preparing ballot \(ballot.uuid)")
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
@@ -143,6 +146,10 @@ extension PaxosCoordinator {
     /// Proposes a value with a promised ballot, and backs off if it is not accepted. The last decision is attached for
     /// replicas that may have missed it.
     func propose(_ proposal: PaxosProposal, _ promises: PrepareRound, _ run: PaxosRun) async throws -> ProposeRound {
+        invariant(
+            promises.isPromised && promises.ballot == proposal.ballot,
+            "a proposal has the ballot that a quorum promised")
+        invariant(proposal.origin <= proposal.ballot, "a value is proposed again only with a higher ballot")
         var decision: PaxosProposal?
         if let latest = promises.latestCommit {
             decision = try await catchUp(with: latest, promises, run)
@@ -154,7 +161,9 @@ extension PaxosCoordinator {
         let plan: ReplicaPlan = run.plan
         let targets: UInt64 = try participants(run)
         let limit: Duration = run.request.timeouts.write
-        let collector = PaxosResponseCollector(ProposeRound(run.rule, asked: targets), on: loop)
+        let collector = PaxosResponseCollector(ProposeRound(run.rule, asked: targets), on: loop) { [view] in
+            view.ranking(targets, of: plan).replaceable(of: targets, under: run.rule)
+        }
         run.proposedNanoseconds = host.time.monotonicNanoseconds
         view.messages.renewClock()
         run.trace?.add("Proposing with ballot \(proposal.ballot.uuid)")

@@ -89,6 +89,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
     private func execute<Result>(
         _ request: PaxosRequest, isRead: Bool, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result {
+        loop.mustBeCurrent()
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
         let inherited: Int64? =
             seniority.isEmpty ? nil : seniority.removeOldest(for: [request.token], now: host.time.monotonicNanoseconds)
@@ -119,8 +120,10 @@ package final class PaxosCoordinator: @unchecked Sendable {
             let round: PrepareRound = try await prepareUntilPromised(run)
             switch round.step(attempts: run.attempts.map(\.origin)) {
             case .applied(let origin):
+                reached(.paxosFindsOwnDecision)
                 if let result = try await completeDecided(results[origin], origin, round, run) { return result }
             case .outcomeUnknown:
+                reached(.paxosOutcomeUnknown)
                 throw run.failure
             case .finish(let value):
                 if let record = value.transaction {
@@ -156,6 +159,8 @@ package final class PaxosCoordinator: @unchecked Sendable {
         _ value: PaxosProposal, _ result: Result?, _ round: PrepareRound, _ run: PaxosRun
     ) async throws -> Result? {
         run.trace?.add("Finishing incomplete Paxos round with ballot \(value.ballot.uuid)")
+        reached(.paxosFinishesProposal)
+        invariant(value.ballot <= round.ballot, "a promiser has accepted no higher ballot")
         let reproposal: PaxosProposal = value.proposed(with: round.ballot)
         guard try await propose(reproposal, round, run).isChosen else { return nil }
         if let result {

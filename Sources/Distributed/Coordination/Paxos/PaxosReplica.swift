@@ -347,6 +347,7 @@ package final class PaxosReplica: @unchecked Sendable {
     func withPartitionLock<Value>(
         _ token: Token, _ body: () async throws(ReplicaError) -> Value
     ) async throws(ReplicaError) -> Value {
+        shard.store.loop.mustBeCurrent()
         if !locks.enterIfFree(token), await !locks.enter(token, within: PaxosReplica.lockTimeout, on: shard.store.loop)
         {
             throw .storage(.overloaded)
@@ -366,6 +367,7 @@ package final class PaxosReplica: @unchecked Sendable {
         // Until the table's own rows have come, this node may not know of its truncations. It then counts as a replica that
         // missed the decision, and the replicas that it streams from report it.
         if placement?.plan(of: table, token)?.isLocalReader == false || target.isIncomplete(token) {
+            reached(.paxosWithholdsDecision)
             (stored.state.committed, stored.withheld) = (nil, decision.ballot)
             stored.withholdsIntent = decision.transaction != nil
             return stored
@@ -438,6 +440,11 @@ package final class PaxosReplica: @unchecked Sendable {
         _ state: PaxosState, over stored: PaxosTable.Stored, _ table: UUID, _ key: [UInt8], renewsReceipt: Bool = false
     ) async throws(ReplicaError) -> LogPosition {
         // The response depends on the stored state, which may not be durable yet.
+        invariant(locks.isHeld(Token(ofKey: key.span.bytes)), "Paxos state changes under its partition's lock")
+        invariant(state.floor >= stored.state.floor, "a promise never falls")
+        invariant(
+            state.committed?.ballot ?? .none >= stored.state.committed?.ballot ?? .none,
+            "a decision gives way only to a later one")
         if state == stored.state, !renewsReceipt { return shard.store.log.lastPosition }
         guard let store = shard.store.table(self.table.id) else { throw .unknownTable(self.table.id) }
         // The next truncation must come after this state, even if the ballot's clock is ahead.
@@ -458,9 +465,12 @@ package final class PaxosReplica: @unchecked Sendable {
     }
 
     private func waitUntilDurable(_ position: LogPosition) async throws(ReplicaError) {
-        do throws(StorageError) {
-            try await shard.waitUntilDurable(position)
-        } catch { throw .storage(error) }
+        // Without a limit, the requests of a node whose disk hangs would pile up here while its peers answer them.
+        switch await shard.waitForOutcome(of: position, timeoutMilliseconds: 5_000) {
+        case .durable: break
+        case .failed(let error): throw .storage(error)
+        case .timedOut: throw .storage(.overloaded)
+        }
     }
 
     private static func failure(_ error: any Error) -> ReplicaError {

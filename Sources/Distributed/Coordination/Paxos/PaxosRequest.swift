@@ -71,7 +71,7 @@ package struct PaxosRequest {
         let setFromDatacenter: ReplicaSet = ReplicaSet(
             natural: set.natural, pending: set.pending, datacenters: datacenters, localDatacenter: datacenter,
             strategy: set.strategy, isHandedOver: set.isHandedOver, keyspace: set.keyspace, transition: set.transition,
-            omitsDead: set.omitsDead)
+            omitsDead: set.omitsDead, staying: set.staying)
         let counts: ReplicaCounts = ReplicaCounts(set.strategy, localDatacenter: datacenter)
         return ReplicaPlan(setFromDatacenter, counts, local: local).writeRule(serial)
     }

@@ -7,6 +7,7 @@ import Environment
 final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, @unchecked Sendable {
     private(set) var round: Round
     private let loop: any Loop
+    private let laggards: () -> UInt64
     private var timer: (any LoopTimer)?
     private var rejectionTimer: (any LoopTimer)?
     private(set) var isEnded = false
@@ -15,7 +16,9 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
     /// How long to wait for further responses after a rejection, which makes the round likely to fail.
     private static var rejectionTimeout: Duration { .milliseconds(50) }
 
-    init(_ round: Round, on loop: any Loop) {
+    /// - Parameter laggards: returns the participants that are not waited for after a rejection.
+    init(_ round: Round, on loop: any Loop, laggards: @escaping () -> UInt64 = { 0 }) {
+        self.laggards = laggards
         self.round = round
         self.loop = loop
     }
@@ -45,7 +48,7 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
     }
 
     private func checkProgress() {
-        if round.isOver { return end() }
+        if round.isOver || round.hasRefusal && round.isLost(without: laggards()) { return end() }
         guard round.hasRefusal, rejectionTimer == nil, waiting != nil else { return }
         rejectionTimer = loop.schedule(after: PaxosResponseCollector.rejectionTimeout) { [self] in end() }
     }

@@ -10,6 +10,12 @@ package protocol ParticipantResponses: SendableMetatype {
     var isOver: Bool { get }
     /// Whether any participant has rejected the message, which shortens the wait for the others.
     var hasRefusal: Bool { get }
+    /// Whether the round can no longer succeed unless one of some participants responds.
+    func isLost(without positions: UInt64) -> Bool
+}
+
+extension ParticipantResponses {
+    package func isLost(without positions: UInt64) -> Bool { false }
 }
 
 /// Counts the promises for one ballot, and determines what must happen before a new value is proposed with it.
@@ -55,7 +61,10 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     package var hasOtherPlacement: Bool { failures.values.contains(.placementMismatch) }
     package var isPromised: Bool { rule.isMet(by: promised) }
     /// Whether so many replicas have rejected or failed that a quorum is impossible.
-    package var isLost: Bool { !rule.isMet(by: asked & ~refused & ~failedPositions) }
+    package var isLost: Bool { isLost(without: 0) }
+    package func isLost(without positions: UInt64) -> Bool {
+        !rule.isMet(by: promised | asked & ~refused & ~failedPositions & ~positions)
+    }
     /// A read without a ballot stops at the first rejection, since the others may be slow and a ballot would succeed.
     package var isOver: Bool { isPromised || isLost || ballot.isNone && hasRefusal }
 
@@ -209,7 +218,10 @@ package struct ProposeRound: ParticipantResponses, Sendable {
     package var hasRefusal: Bool { refused != 0 }
     /// Whether the value is decided.
     package var isChosen: Bool { rule.isMet(by: accepted) }
-    package var isLost: Bool { !rule.isMet(by: asked & ~refused & ~failedPositions) }
+    package var isLost: Bool { isLost(without: 0) }
+    package func isLost(without positions: UInt64) -> Bool {
+        !rule.isMet(by: accepted | asked & ~refused & ~failedPositions & ~positions)
+    }
     package var isOver: Bool { isChosen || isLost }
     /// Whether any replica may have accepted the value. If so, another proposer may still find and finish it.
     package var mayBeAccepted: Bool { asked & ~refused != 0 }

@@ -4,7 +4,8 @@ package import DataModel
 /// What a consistency level requires of one replica set: which replicas' responses count, and how many are needed.
 ///
 /// Responses are bit masks, indexed by a replica's position in its set. There is one group of replicas, or one per
-/// datacenter for EACH_QUORUM. A rule is created once per set and level, and shared by all requests.
+/// datacenter for EACH_QUORUM, and twice as many during a ring change.
+/// A rule is created once per set and level, and shared by all requests.
 public final class ConsistencyRequirement: Sendable {
     /// A set of replicas, of which `needed` must respond.
     public struct Group: Sendable, Hashable {
@@ -88,9 +89,8 @@ extension ConsistencyRequirement {
         return rule(level, set, counts, includingPending: set.isHandedOver && !needsOneReplica)
     }
 
-    /// Returns the rule for writes. Pending replicas count too, and each raises the required count by one. That
-    /// includes ANY: without a hint, a write on a leaving replica alone would be lost. A quorum that takes all survivors
-    /// of a dead node does not need its successor.
+    /// Returns the rule for writes. During a ring change the level has to be met by the old and by the new replicas. That
+    /// includes ANY: without a hint, a write on a leaving replica alone would be lost.
     package static func writes(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts)
         -> ConsistencyRequirement
     {
@@ -103,42 +103,40 @@ extension ConsistencyRequirement {
         if let transition = set.transition {
             return TransitionRule(set, counts, transition).rule(level, isJoint: includingPending)
         }
-        let positions: Range<Int> = 0..<min(includingPending ? set.count : set.natural.count, maximumReplicaCount)
-        func mask(_ isMember: (Int) -> Bool) -> UInt64 {
-            positions.reduce(0) { isMember($1) ? $0 | 1 << UInt64($1) : $0 }
-        }
-        func groups(_ members: UInt64, needed: Int, pending: Int, factor: Int) -> [Group] {
-            let survivors: UInt64 = members & mask { $0 < set.natural.count }
-            guard set.omitsDead, !set.isHandedOver, pending > 0, needed == survivors.nonzeroBitCount,
-                needed * 2 > factor, needed + pending <= factor
-            else { return [Group(members: members, needed: needed + pending)] }
-            // The survivors are a quorum before and after the change, so the dead node's successor may be down too.
-            return [Group(members: survivors, needed: needed), Group(members: members & ~survivors, needed: 0)]
-        }
+        let exchange = ExchangeRule(set, includingPending: includingPending && (level != .any || !set.natural.isEmpty))
+        let parts: [ExchangeRule.Part]
         if level == .eachQuorum, counts.isDatacenterAware {
-            return ConsistencyRequirement(
-                counts.datacenters.flatMap { datacenter in
-                    groups(
-                        mask { set.datacenter(at: $0) == datacenter.name }, needed: datacenter.factor / 2 + 1,
-                        pending: includingPending ? set.count(in: datacenter.name).pending : 0,
-                        factor: datacenter.factor)
-                })
+            parts = counts.datacenters.map { datacenter in
+                exchange.part(factor: datacenter.factor, required: { _ in datacenter.factor / 2 + 1 }) {
+                    set.datacenter(at: $0) == datacenter.name
+                }
+            }
+        } else if level == .any, includingPending, set.natural.isEmpty {
+            return ConsistencyRequirement([Group(members: ReplicaPlan.mask(set.count), needed: 1)])
+        } else {
+            let isLocal: Bool = level.isDatacenterLocal && counts.isDatacenterAware
+            let factor: Int = isLocal ? counts.localFactor : counts.required(.all, nodeCount: set.natural.count)
+            parts = [
+                exchange.part(factor: factor, required: { counts.required(level, nodeCount: $0) }) {
+                    !isLocal || set.isLocal[$0]
+                }
+            ]
         }
-        let isLocal: Bool = level.isDatacenterLocal && counts.isDatacenterAware
-        let pending: Int = isLocal ? set.local.pending : set.pending.count
-        let members: UInt64 = isLocal ? mask { set.isLocal[$0] } : mask { _ in true }
-        let needed: Int = counts.required(level, nodeCount: set.natural.count)
-        let addsPending: Bool = includingPending && (level != .any || !set.natural.isEmpty)
-        let factor: Int = isLocal ? counts.localFactor : counts.required(.all, nodeCount: set.natural.count)
-        return ConsistencyRequirement(
-            groups(members, needed: needed, pending: addsPending ? pending : 0, factor: factor))
+        return ConsistencyRequirement(parts.flatMap(\.groups), needed: parts.reduce(0) { $0 + $1.needed })
     }
 }
 
 extension ConsistencyRequirement {
     /// Whether any replicas that meet this quorum also meet another requirement.
     package func implies(_ other: ConsistencyRequirement) -> Bool {
-        other.others.allSatisfy { $0.needed == 0 } && other.needed <= needed
-            && ([first] + others).allSatisfy { $0.needed == 0 || $0.members & ~other.first.members == 0 }
+        ([other.first] + other.others).allSatisfy { wanted in
+            let within: [Group] = ([first] + others).filter { $0.members & ~wanted.members == 0 }
+            // Disjoint groups add up, as do the survivors of a dead node in several datacenters.
+            var (counted, total): (UInt64, Int) = (0, 0)
+            for group in within where group.members & counted == 0 {
+                (counted, total) = (counted | group.members, total + group.needed)
+            }
+            return total >= wanted.needed || within.contains { $0.needed >= wanted.needed }
+        }
     }
 }

@@ -25,17 +25,14 @@ final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @uncheck
     private var failed: UInt64 = 0
     /// Replicas that have not been queried, best first.
     var spare: [Int] = []
-    private let time: any TimeSource
-    private var sentAtNanoseconds: [Int: UInt64] = [:]
-    /// The latency of each replica that has responded, in nanoseconds.
-    private(set) var durations: [(NodeID, UInt64)] = []
+    /// Whether it has waited for a replica that is far behind, so that its latency is not typical.
+    var hasMetLaggard = false
     /// Whether a replica knows of a newer placement.
     private(set) var isStale = false
     /// Called when a replica fails while the outcome is still open, so that a spare can be queried.
     var replicaFailed: () -> Void = {}
 
-    init(_ rule: ConsistencyRequirement, _ plan: ReplicaPlan, needsData: Bool, _ time: any TimeSource) {
-        self.time = time
+    init(_ rule: ConsistencyRequirement, _ plan: ReplicaPlan, needsData: Bool) {
         self.rule = rule
         self.plan = plan
         self.needsData = needsData
@@ -43,19 +40,14 @@ final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @uncheck
 
     /// Replicas that have responded or still may.
     var possible: UInt64 { asked & ~failed }
+    var awaited: UInt64 { possible & ~responded }
     var hasData: Bool { pages.values.contains { !$0.isDigest } }
 
-    func markQueried(_ position: Int, at now: UInt64) {
-        asked |= 1 << UInt64(position)
-        sentAtNanoseconds[position] = now
-    }
+    func markQueried(_ position: Int) { asked |= 1 << UInt64(position) }
 
     func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        if let sentNanoseconds = sentAtNanoseconds[Int(truncatingIfNeeded: tag)] {
-            durations.append((node, time.monotonicNanoseconds &- sentNanoseconds))
-        }
         do throws(DecodingError) {
             receive(Int(truncatingIfNeeded: tag), try ReadPage(decoding: body))
         } catch {

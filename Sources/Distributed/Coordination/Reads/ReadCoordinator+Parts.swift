@@ -30,7 +30,7 @@ extension ReadCoordinator {
         let parts: [[ClusteringSlice]] = round.request.command.parts(at: first.omitted.edges, upTo: first.covered)
         // An edge inside a slice splits it in two.
         guard parts.joined().count <= PageRequest.maximumSliceCount else { return nil }
-        guard let agreed = await compare(parts, responses.map(\.position), round) else { return nil }
+        guard let agreed = await compare(parts, responses.map(\.position), round, alive) else { return nil }
         var pages: [ReadPage] = agreed.compactMap(\.self)
         var covered: ReadMark? = first.covered
         fullRound.request.command.slices = zip(parts, agreed).flatMap { $1 == nil ? $0 : [] }
@@ -47,7 +47,7 @@ extension ReadCoordinator {
 
     /// Returns the live rows of each part, or nil for a part that differs. Returns nil if a replica does not respond.
     private func compare(
-        _ parts: [[ClusteringSlice]], _ positions: [Int], _ round: Round
+        _ parts: [[ClusteringSlice]], _ positions: [Int], _ round: Round, _ alive: UInt64
     ) async -> [ReadPage?]? {
         let members: UInt64 = positions.reduce(0) { $0 | 1 << UInt64($1) }
         let all = ConsistencyRequirement([ConsistencyRequirement.Group(members: members, needed: positions.count)])
@@ -55,10 +55,14 @@ extension ReadCoordinator {
             var part: Round = round
             part.request.command.slices = slices
             part.request.rowLimit = Int(UInt32.max)
-            let collector = PageResponseCollector(all, round.plan, needsData: true, host.time)
+            let collector = PageResponseCollector(all, round.plan, needsData: true)
             for position in positions { sendRead(position, isDigest: position != positions[0], part, collector) }
             return collector
         }
+        let watch: SpareTimer = watch({ collectors.reduce(0) { $0 | $1.awaited } }, round, alive) { position in
+            for collector in collectors { collector.fail(position, .timedOut) }
+        }
+        defer { watch.cancel() }
         var agreed: [ReadPage?] = []
         for collector in collectors {
             guard case .met = await end(of: collector, round) else { return nil }

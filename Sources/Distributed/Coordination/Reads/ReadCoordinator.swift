@@ -37,15 +37,14 @@ package final class ReadCoordinator: @unchecked Sendable {
     let loop: any Loop
     let host: Host
     private var latencies: [UUID: LatencyEstimate] = [:]
-    private(set) var scores = ReplicaScores()
     /// The number of reads whose replicas differed, and how many of those sent repair mutations.
-    package private(set) var repairCounts: (attempted: Int, repaired: Int) = (0, 0)
+    package internal(set) var repairCounts: (attempted: Int, repaired: Int) = (0, 0)
 
     /// The number of speculative retries per table.
     package private(set) var speculationCounts: [UUID: Int] = [:]
 
     /// For each table, a truncation mismatch between replicas that has persisted, so that reads no longer wait for it.
-    private var lastingTruncationSpans: [UUID: TruncationSpan] = [:]
+    var lastingTruncationSpans: [UUID: TruncationSpan] = [:]
 
     /// The number of retries while a table is being truncated, and the first delay in milliseconds.
     private static let truncationRetryLimit = 3
@@ -87,7 +86,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     /// Replicas know of a newer placement than the one in the read's plan.
-    private struct StalePlan: Error {
+    struct StalePlan: Error {
         /// The error for the client if this node does not learn of a newer placement.
         let failure: CoordinationFailure
     }
@@ -123,10 +122,11 @@ package final class ReadCoordinator: @unchecked Sendable {
                     + Round.repairSlackSeconds)
             do {
                 if let page = try await self.page(round, policy, without: refusing | excluded) { return page }
-            } catch let refusal as ReadRepairRejection {
-                guard refusing == 0, refusal.hasEnoughReplicas else { throw refusal.failure }
-                refusing = refusal.positions
-                trace?.add("A replica rejected the read repair: retrying with other replicas")
+            } catch let dropout as ReplicaDropout {
+                guard dropout.positions & ~refusing != 0, dropout.hasEnoughReplicas else { throw dropout.failure }
+                reached(.readLosesReplica)
+                refusing |= dropout.positions
+                trace?.add("A replica \(dropout.cause): retrying with other replicas")
                 continue
             }
             trace?.add("The table is being truncated: reading again")
@@ -138,8 +138,9 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Returns nil if the replicas differ because a truncation is in progress.
     ///
-    /// - Parameter refusing: the positions of replicas that rejected a read repair. Others are queried instead.
+    /// - Parameter refusing: the positions of replicas that have dropped out. Others are queried instead.
     private func page(_ round: Round, _ policy: ReadPolicy, without refusing: UInt64) async throws -> MergedPage? {
+        loop.mustBeCurrent()
         let (plan, level): (ReplicaPlan, Consistency) = (round.plan, round.level)
         let rule: ConsistencyRequirement = plan.readRule(level)
         let alive: UInt64 = plan.alive(view.liveness) & rule.members & ~refusing
@@ -149,35 +150,27 @@ package final class ReadCoordinator: @unchecked Sendable {
             if plan.placement < view.placementEpoch { throw StalePlan(failure: failure) }
             throw failure
         }
-        let order: [Int] = scores.order(plan, alive) { view.isLastResort($0) }
+        let order: [Int] = view.ranking(alive, of: plan).order
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
-        let collector = PageResponseCollector(rule, plan, needsData: true, host.time)
+        let collector = PageResponseCollector(rule, plan, needsData: true)
         collector.spare = order.filter { !chosen.contains($0) }
         for (index, position) in chosen.enumerated() { sendRead(position, isDigest: index > 0, round, collector) }
         collector.replicaFailed = { [unowned self, unowned collector] in
             self.querySpare(isDigest: collector.hasData, isRetry: false, round, collector)
         }
-        let speculation: (any LoopTimer)? = speculate(policy, round.request.table, level) { [unowned self] in
-            self.querySpare(isDigest: false, isRetry: true, round, collector)
-        }
+        view.spares.earn()
+        let speculation: SpareTimer? = speculate(policy, round, alive, collector)
         let start: UInt64 = host.time.monotonicNanoseconds
         let end: PageOutcome = await self.end(of: collector, round)
         speculation?.cancel()
         let now: UInt64 = host.time.monotonicNanoseconds
         // Failed reads say nothing about response latency.
-        if case .met = end { latencies[round.request.table, default: LatencyEstimate()].add(now &- start) }
-        for (replica, nanoseconds) in collector.durations { scores.recordLatency(replica, after: nanoseconds) }
+        if case .met = end, !collector.hasMetLaggard {
+            latencies[round.request.table, default: LatencyEstimate()].add(now &- start)
+        }
         try check(end, collector, level)
+        invariant(rule.isMet(by: collector.responded), "a read succeeds only with responses that meet its level")
         return try await resolveDigests(collector, round, policy, alive)
-    }
-
-    /// Some replicas could not apply a read repair, for example with a full disk. They do not count toward the level.
-    private struct ReadRepairRejection: Error {
-        let positions: UInt64
-        /// Whether enough other replicas remain.
-        let hasEnoughReplicas: Bool
-        /// The error for the client if too few remain.
-        let failure: CoordinationFailure
     }
 
     /// Waits for the responses until the request times out. A read from the local disk has no other deadline.
@@ -224,15 +217,26 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     private func speculate(
-        _ policy: ReadPolicy, _ table: UUID, _ level: Consistency, _ body: @escaping @Sendable () -> Void
-    ) -> (any LoopTimer)? {
-        // There is no speculative retry at EACH_QUORUM or ALL.
-        guard level != .eachQuorum, level != .all,
-            let delay = policy.speculation.delay(&latencies[table, default: LatencyEstimate()])
+        _ policy: ReadPolicy, _ round: Round, _ alive: UInt64, _ collector: PageResponseCollector
+    ) -> SpareTimer? {
+        // At EACH_QUORUM, where a distant replica is always late, a spare replaces only one that is far behind.
+        guard round.level != .all, !collector.spare.isEmpty,
+            let delay = policy.speculation.delay(&latencies[round.request.table, default: LatencyEstimate()])
         else { return nil }
         // Under congestion all replicas are slow, and early retries would add to it.
         let minimum: UInt64 = node.shards[0].store.reads.isCongested ? 200_000_000 : 0
-        return loop.schedule(after: .nanoseconds(Int64(clamping: max(delay, minimum))), body)
+        return SpareTimer(after: .nanoseconds(Int64(clamping: max(delay, minimum))), on: loop) { [self] in
+            var spares: [Int] = collector.spare
+            guard collector.end == nil,
+                let spare = collector.rule.takeSpare(from: &spares, expected: collector.responded)
+            else { return true }
+            collector.hasMetLaggard = view.ranking(alive, of: round.plan).isFarBehind(collector.awaited, spare: spare)
+            guard collector.hasMetLaggard || round.level != .eachQuorum,
+                view.spares.admits(cost: policy.speculation.cost, isForLaggard: collector.hasMetLaggard)
+            else { return false }
+            querySpare(isDigest: false, isRetry: true, round, collector)
+            return true
+        }
     }
 
     private func querySpare(isDigest: Bool, isRetry: Bool, _ round: Round, _ collector: PageResponseCollector) {
@@ -250,7 +254,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     func sendRead(_ position: Int, isDigest: Bool, _ round: Round, _ collector: PageResponseCollector) {
-        collector.markQueried(position, at: host.time.monotonicNanoseconds)
+        collector.markQueried(position)
         var request: PageRequest = round.request
         request.isDigest = isDigest
         let target: NodeID = round.plan.set.node(at: position)
@@ -305,177 +309,5 @@ package final class ReadCoordinator: @unchecked Sendable {
                 level, received: received, required: collector.rule.needed, hasData: collector.hasData,
                 failures: collector.failures)
         }
-    }
-
-    // MARK: Digest mismatches
-
-    private func resolveDigests(
-        _ collector: PageResponseCollector, _ round: Round, _ policy: ReadPolicy, _ alive: UInt64
-    ) async throws -> MergedPage? {
-        let responses: [(position: Int, page: ReadPage)] = collector.pages.sorted { $0.key < $1.key }.map {
-            ($0.key, $0.value)
-        }
-        guard let data = responses.first(where: { !$0.page.isDigest })?.page else {
-            throw CoordinationFailure.readFailed(
-                round.level, received: 0, required: collector.rule.needed, hasData: false, failures: collector.failures)
-        }
-        if responses.allSatisfy({ $0.page.digest == data.digest && $0.page.covered == data.covered }) {
-            return MergedPage(pages: [data], covered: data.covered)
-        }
-        round.trace?.add("Digest mismatch: the replicas returned different data")
-        if round.request.partitionRowLimit != nil { throw LimitedPagesDiffer() }
-        if round.request.omitsDeadRows {
-            if let page = try await mergeParts(responses, collector.rule, round, policy, alive) { return page }
-            var whole: Round = round
-            whole.request.omitsDeadRows = false
-            let known = responses.map { ($0.position, $0.page.isWhole ? $0.page : $0.page.withoutData) }
-            return try await merge(known, collector.rule, whole, policy, alive)
-        }
-        return try await merge(responses, collector.rule, round, policy, alive)
-    }
-
-    /// Merges the replicas' full data and repairs those that are out of date.
-    func merge(
-        _ responses: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
-        _ policy: ReadPolicy, _ alive: UInt64
-    ) async throws -> MergedPage? {
-        var full: [(position: Int, page: ReadPage)] = try await readFully(responses, rule, round)
-        let span = TruncationSpan(full.map(\.page.truncation))
-        if span.isMixed {
-            let truncated = full.filter { $0.page.truncation == span.newest }
-            if rule.isMet(by: truncated.reduce(0) { $0 | 1 << UInt64($1.position) }) {
-                full = truncated
-            } else if !round.isLast, lastingTruncationSpans[round.request.table] != span {
-                return nil
-            } else {
-                // A replica has missed the truncation. Its data still counts, and it is notified.
-                lastingTruncationSpans[round.request.table] = span
-                if policy.repairs { notifyOfTruncation(full, span, round) }
-            }
-        }
-        let isReversed: Bool = round.request.command.isReversed
-        let pages: [ReadPage] = full.map(\.page)
-        let covered: ReadMark? = .earliest(pages.map(\.covered), isReversed: isReversed)
-        if policy.repairs { try await repair(full, upTo: covered, round, rule, alive) }
-        return MergedPage(pages: pages, covered: covered)
-    }
-
-    /// Requests full data from the replicas that sent digests.
-    private func readFully(
-        _ responses: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round
-    ) async throws -> [(position: Int, page: ReadPage)] {
-        let digestPositions: [Int] = responses.filter(\.page.isDigest).map(\.position)
-        // A replica queried by speculative retry has already sent data.
-        if digestPositions.isEmpty { return responses }
-        let allPositions: UInt64 = digestPositions.reduce(0) { $0 | 1 << UInt64($1) }
-        let all = ConsistencyRequirement([
-            ConsistencyRequirement.Group(members: allPositions, needed: digestPositions.count)
-        ])
-        let collector = PageResponseCollector(all, round.plan, needsData: false, host.time)
-        for position in digestPositions { sendRead(position, isDigest: false, round, collector) }
-        let end: PageOutcome = await self.end(of: collector, round)
-        let known: Int = responses.count - digestPositions.count
-        switch end {
-        case .met: break
-        case .timedOut,
-            .failed where collector.isStale || collector.failures.areAllUnresponsive:
-            let timeout: CoordinationFailure = .readTimedOut(
-                round.level, received: min(rule.needed - 1, known + collector.pages.count), required: rule.needed,
-                hasData: true)
-            if collector.isStale { throw StalePlan(failure: timeout) }
-            throw timeout
-        case .failed:
-            throw CoordinationFailure.readFailed(
-                round.level, received: min(rule.needed - 1, known + collector.pages.count), required: rule.needed,
-                hasData: true, failures: collector.failures)
-        }
-        let fetched: [(position: Int, page: ReadPage)] = collector.pages.map { ($0.key, $0.value) }
-        return (responses.filter { !$0.page.isDigest } + fetched).sorted { $0.position < $1.position }
-    }
-
-    /// Blocking read repair: updates every replica that was read, so that the next quorum read sees what this one saw.
-    private func repair(
-        _ responses: [(position: Int, page: ReadPage)], upTo covered: ReadMark?, _ round: Round,
-        _ rule: ConsistencyRequirement, _ alive: UInt64
-    ) async throws {
-        let repairs: [[[UInt8]]]
-        do throws(StorageError) {
-            repairs = try PageRepair.repairs(
-                of: responses.map(\.page), upTo: covered, table: round.request.table,
-                isReversed: round.request.command.isReversed, byteLimit: node.mutationLimit,
-                clipsRanges: round.clipsRanges)
-        } catch {
-            throw CoordinationFailure.readFailed(
-                round.level, received: 0, required: rule.needed, hasData: true, failures: [:])
-        }
-        let count: Int = repairs.reduce(0) { $0 + $1.count }
-        repairCounts.attempted += 1
-        if count > 0 { repairCounts.repaired += 1 }
-        round.trace?.add("Read repair: sending \(count) mutations to out-of-date replicas")
-        for part in PageRepair.rounds(of: repairs) { try await deliver(part, to: responses, round, rule, alive) }
-    }
-
-    private func deliver(
-        _ repairs: [[[UInt8]]], to responses: [(position: Int, page: ReadPage)], _ round: Round,
-        _ rule: ConsistencyRequirement, _ alive: UInt64
-    ) async throws {
-        let collector = ReadRepairCollector()
-        let span = TruncationSpan(responses.map(\.page.truncation))
-        for (response, mutations) in zip(responses, repairs) {
-            let target: NodeID = round.plan.set.node(at: response.position)
-            for mutation in mutations {
-                send(ReadRepair(span, mutation), to: target, at: response.position, round, collector)
-            }
-        }
-        let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(round.timeoutMilliseconds))) {
-            // A write to the local disk has no other deadline.
-            collector.finish(false)
-        }
-        defer { timer.cancel() }
-        guard await collector.allEnded() else {
-            let failure = CoordinationFailure.readTimedOut(
-                round.level, received: max(0, rule.needed - 1), required: rule.needed, hasData: true)
-            guard collector.refusing != 0 else { throw failure }
-            throw ReadRepairRejection(
-                positions: collector.refusing,
-                hasEnoughReplicas: rule.shortage(alive: alive & ~collector.refusing) == nil,
-                failure: failure)
-        }
-    }
-
-    /// Notifies replicas that have missed a truncation, without waiting for them.
-    private func notifyOfTruncation(
-        _ responses: [(position: Int, page: ReadPage)], _ span: TruncationSpan, _ round: Round
-    ) {
-        let collector = ReadRepairCollector()
-        for response in responses where response.page.truncation < span.newest {
-            let target: NodeID = round.plan.set.node(at: response.position)
-            send(ReadRepair(span, round.request.table.bytes), to: target, at: response.position, round, collector)
-        }
-    }
-
-    private func send(
-        _ repair: ReadRepair, to target: NodeID, at position: Int, _ round: Round, _ collector: ReadRepairCollector
-    ) {
-        collector.begin()
-        guard host.time.wallSeconds <= round.repairDeadlineSeconds else { return collector.end(isDone: false) }
-        guard target != view.local else {
-            let node: NodeReplica = self.node
-            let trace: RequestTrace? = round.trace
-            host.background.run("repair as a replica", on: loop) {
-                do {
-                    try await node.repair(repair, trace)
-                    collector.end(isDone: true)
-                } catch { collector.refuse(position) }
-            }
-            return
-        }
-        let link: PeerLink = view.messages.link(to: target, lane: .data)
-        let outcome: SendOutcome = link.begin(
-            .readRepair, for: collector, tag: UInt64(position), timeoutMilliseconds: round.timeoutMilliseconds,
-            placement: round.plan.placement, trace: round.trace)
-        guard outcome == .ready else { return collector.refuse(position) }
-        repair.write(to: &link.output)
-        link.end()
     }
 }

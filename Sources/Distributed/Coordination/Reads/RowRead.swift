@@ -39,7 +39,7 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     var digest = RowDigest(low: 0, high: 0)
     /// For a page, whether it covers the whole request; nil for a row.
     var isPageWhole: Bool?
-    /// True if this node is not a replica. The first response then sets the digest that the others must match.
+    /// True if this node does not read its own replica. The first response then sets the digest that the others must match.
     var isFetched = false
     /// If `isFetched`, a bit mask of the replicas that were sent a data request. `fetched` holds the first data.
     private var askedForData: UInt64 = 0
@@ -57,6 +57,8 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     var speculation: SpeculativeRetry = .never
     /// When to send a speculative retry; 0 if not yet computed, `.max` for never.
     var speculatesAtNanoseconds: UInt64 = .max
+    /// Whether it has waited for a replica that is far behind, so that its latency is not typical.
+    var hasMetLaggard = false
 
     static let retainedBufferByteCount = 64 << 10
 
@@ -72,8 +74,8 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     public func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         guard let position = position(tag) else { return }
-        reads.handleResponse(
-            self, at: position, by: node, isSame: isFetched ? receiveFetched(body, position) : isSame(body))
+        guard isFetched ? receiveFetched(body, position) : isSame(body) else { return reads.end(self, .unsettled) }
+        if recordAgreement(position) { reads.end(self, .agreed) }
     }
 
     private func isSame(_ body: RawSpan) -> Bool {
@@ -88,6 +90,10 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private var timeoutOutcome: RowReadOutcome {
         .timedOut(received: agreedCount, required: group.needed, hasData: hasData)
     }
+    /// The replicas that have not responded, including this node while it waits for its commit log.
+    var awaited: UInt64 { asked & ~agreed }
+    /// Whether only this node's commit log is awaited, and no peer could stand in for it.
+    var isLocalOnly: Bool { !isFetched && group.members == plan?.localBit }
     private var agreedCount: Int { (agreed & group.members).nonzeroBitCount }
 
     /// Counts a replica that agrees. Returns true once the consistency level is met.

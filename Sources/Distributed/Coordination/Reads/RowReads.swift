@@ -6,8 +6,8 @@ public import Storage
 
 /// The fast path for reads of one row, or one page of one partition. If this node is a replica, it reads its own
 /// version immediately and compares it with digests from as many peers as the consistency level needs. The local
-/// version counts once it is durable. If this node is not a replica, it uses the best replica's version instead
-/// (`fetch`).
+/// version counts once it is durable. If this node is not a replica, or is far behind its peers, it uses the best
+/// replica's version instead (`fetch`).
 ///
 ///     local row ─▶ reply, digest ─▶ peers' digests, commit log ─┬─▶ all equal ─▶ send the reply
 ///                                                               └─▶ mismatch ─▶ general path: merge and repair
@@ -21,7 +21,6 @@ public final class RowReads: @unchecked Sendable {
     private let loop: any Loop
     private let time: any TimeSource
     private var pool = RequestPool<RowRead>()
-    private var scores = ReplicaScores()
     /// Two estimates per table: one for row reads and one for page reads.
     private var latencies: ContiguousArray<LatencyEstimate> = []
     /// The number of speculative retries per table.
@@ -162,7 +161,7 @@ public final class RowReads: @unchecked Sendable {
             to: &read.replicaRequest)
         read.replicaRequest.write(RowRequest.wantsRow)
         read.isPageWhole = nil
-        start(read, plan, parameters.group, observer, tag)
+        start(read, plan, parameters.group, isFetched: true, observer, tag)
         query(read, parameters, plan, count: parameters.group.needed, alive)
     }
 
@@ -174,7 +173,7 @@ public final class RowReads: @unchecked Sendable {
     ) {
         request.write(to: &read.replicaRequest)
         read.isPageWhole = true
-        start(read, plan, parameters.group, observer, tag)
+        start(read, plan, parameters.group, isFetched: true, observer, tag)
         query(read, parameters, plan, count: parameters.group.needed, alive)
     }
 
@@ -183,7 +182,7 @@ public final class RowReads: @unchecked Sendable {
         _ read: RowRead, _ parameters: Parameters, _ plan: ReplicaPlan, _ position: LogPosition, _ alive: UInt64,
         _ observer: any RowReadObserver, _ tag: UInt64
     ) {
-        start(read, plan, parameters.group, observer, tag)
+        start(read, plan, parameters.group, isFetched: false, observer, tag)
         if !awaitsLog(read, position, at: plan.localPosition) { read.agreed = read.asked }
         query(read, parameters, plan, count: parameters.group.needed &- 1, alive)
     }
@@ -197,6 +196,7 @@ public final class RowReads: @unchecked Sendable {
         while latencies.count <= read.latencyIndex { latencies.append(LatencyEstimate()) }
         read.speculation = parameters.speculation
         if case .never = parameters.speculation {} else { read.speculatesAtNanoseconds = 0 }
+        view.spares.earn()
         var missing: Int = count
         while missing > 0, read.isActive, let next = bestReplica(read, plan, alive, now: read.startedNanoseconds) {
             query(read, plan, next, parameters.timeoutMilliseconds, isSpeculative: false)
@@ -211,15 +211,18 @@ public final class RowReads: @unchecked Sendable {
     public func wait(
         _ read: RowRead, for position: LogPosition, _ plan: ReplicaPlan, observer: any RowReadObserver, tag: UInt64
     ) {
-        start(read, plan, ConsistencyRequirement.Group(members: plan.localBit, needed: 1), observer, tag)
-        if awaitsLog(read, position, at: plan.localPosition) { return }
+        let group = ConsistencyRequirement.Group(members: plan.localBit, needed: 1)
+        start(read, plan, group, isFetched: false, observer, tag)
         // The observer must not be notified during this call.
-        endLater(read, .agreed)
+        guard awaitsLog(read, position, at: plan.localPosition) else { return endLater(read, .agreed) }
+        guard !plan.isLocalOnly else { return }
+        read.speculatesAtNanoseconds = read.startedNanoseconds &+ PeerCondition.farBehindNanoseconds
+        if !isSweeping { startSweep() }
     }
 
     private func start(
-        _ read: RowRead, _ plan: ReplicaPlan, _ group: ConsistencyRequirement.Group, _ observer: any RowReadObserver,
-        _ tag: UInt64
+        _ read: RowRead, _ plan: ReplicaPlan, _ group: ConsistencyRequirement.Group, isFetched: Bool,
+        _ observer: any RowReadObserver, _ tag: UInt64
     ) {
         // A pooled read keeps its last plan, which the next read usually needs too.
         if read.plan !== plan { read.plan = plan }
@@ -229,7 +232,8 @@ public final class RowReads: @unchecked Sendable {
         read.observer = observer
         read.tag = tag
         read.agreed = 0
-        read.isFetched = plan.localPosition < 0
+        read.isFetched = isFetched
+        read.hasMetLaggard = false
         read.asked = read.isFetched ? 0 : 1 << UInt64(plan.localPosition)
         read.generation &+= 1
         read.startedNanoseconds = view.messages.now
@@ -243,34 +247,19 @@ public final class RowReads: @unchecked Sendable {
         replica.wait(for: position, read, tag: read.generation << 6 | UInt64(replicaIndex))
     }
 
-    /// Returns the replica to query next. Reads that arrived together share the choice, as no scores change in between.
+    /// Returns the peer to query next. Reads that arrived together share the choice, as no estimate changes in between.
     @inline(__always)
     private func bestReplica(_ read: RowRead, _ plan: ReplicaPlan, _ alive: UInt64, now: UInt64) -> Int? {
-        let candidates: UInt64 = alive & read.group.members & ~read.asked
+        let candidates: UInt64 = alive & read.group.members & ~read.asked & ~plan.localBit
         if plan.choice.nanoseconds != now || plan.choice.candidates != candidates {
             plan.choice = (now, candidates, bestReplica(of: candidates, plan))
         }
         return plan.choice.position
     }
 
-    /// Returns the fastest replica, preferring the local datacenter. Unresponsive replicas come last.
     @inline(never)
     private func bestReplica(of positions: UInt64, _ plan: ReplicaPlan) -> Int? {
-        var best: Int?
-        var bestKey: (Int, Int64) = (.max, .max)
-        var candidates: UInt64 = positions
-        while candidates != 0 {
-            let position: Int = candidates.trailingZeroBitCount
-            candidates &= candidates &- 1
-            let node: NodeID = plan.set.node(at: position)
-            let distance: Int = view.isLastResort(node) ? 2 : plan.set.isLocal[position] ? 0 : 1
-            let key: (Int, Int64) = (distance, scores.average(node))
-            if key < bestKey {
-                bestKey = key
-                best = position
-            }
-        }
-        return best
+        view.ranking(positions, of: plan).first(of: positions)
     }
 
     private func query(
@@ -303,17 +292,11 @@ public final class RowReads: @unchecked Sendable {
         let read: RowRead
     }
 
-    func handleResponse(_ read: RowRead, at position: Int, by node: NodeID, isSame: Bool) {
-        scores.recordLatency(node, after: view.messages.now &- read.startedNanoseconds)
-        guard isSame else { return end(read, .unsettled) }
-        if read.recordAgreement(position) { end(read, .agreed) }
-    }
-
     func end(_ read: RowRead, _ end: RowReadOutcome) {
         guard read.isActive else { return }
         read.isActive = false
-        // Record the latency only if peers were queried and responded.
-        var hasAnswers = true
+        // Record the latency only if healthy peers were queried and responded.
+        var hasAnswers: Bool = !read.hasMetLaggard
         if case .timedOut = end { hasAnswers = false }
         if hasAnswers, read.isFetched || read.asked & (read.asked &- 1) != 0 {
             latencies[read.latencyIndex].add(view.messages.now &- read.startedNanoseconds)
@@ -347,17 +330,30 @@ public final class RowReads: @unchecked Sendable {
                 }
                 read.speculatesAtNanoseconds = read.startedNanoseconds &+ min(delay, .max / 2)
             }
-            guard now > read.speculatesAtNanoseconds, let plan = read.plan else {
+            if now > read.speculatesAtNanoseconds, let plan = read.plan, sendSpare(for: read, plan) {
+                read.speculatesAtNanoseconds = .max
+            } else {
                 hasRemaining = true
-                continue
-            }
-            read.speculatesAtNanoseconds = .max
-            if let next = bestReplica(read, plan, plan.alive(view.liveness), now: now) {
-                speculationCounts[read.table, default: 0] += 1
-                query(read, plan, next, RowReads.speculationTimeoutMilliseconds, isSpeculative: true)
             }
         }
         return hasRemaining
+    }
+
+    /// Returns false if the read should ask again later.
+    private func sendSpare(for read: RowRead, _ plan: ReplicaPlan) -> Bool {
+        if read.isLocalOnly {
+            // The general path chooses among all replicas.
+            if view.localHealth != .healthy { endLater(read, .unsettled) }
+            return view.localHealth != .healthy
+        }
+        let candidates: UInt64 = plan.alive(view.liveness) & read.group.members | read.asked
+        let ranking: ReplicaRanking = view.ranking(candidates, of: plan)
+        guard let spare = ranking.first(of: candidates & ~read.asked & ~plan.localBit) else { return true }
+        read.hasMetLaggard = ranking.isFarBehind(read.awaited, spare: spare)
+        guard view.spares.admits(cost: read.speculation.cost, isForLaggard: read.hasMetLaggard) else { return false }
+        speculationCounts[read.table, default: 0] += 1
+        query(read, plan, spare, RowReads.speculationTimeoutMilliseconds, isSpeculative: true)
+        return true
     }
 
     private func startTrimming() {

@@ -40,6 +40,16 @@ public enum SpeculativeRetry: Sendable, Hashable {
         return normalized.hasSuffix("MS") ? Double(normalized.dropLast(2)).map(SpeculativeRetry.milliseconds) : nil
     }
 
+    /// What a retry takes from the `SpareBudget`. A lower percentile asks for more retries, and a fixed time for any number.
+    var cost: Int {
+        switch self {
+        case .never, .always, .milliseconds: 0
+        case .percentile(let percent): Int(Double(SpareBudget.fullCost) / max(1, min(100, 100 - percent)))
+        case .earlier(let a, let b): min(a.cost, b.cost)
+        case .later(let a, let b): max(a.cost, b.cost)
+        }
+    }
+
     /// The delay in nanoseconds until there are enough latency samples.
     private static let initialDelayNanoseconds: UInt64 = 50_000_000
 

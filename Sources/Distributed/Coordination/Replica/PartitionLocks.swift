@@ -1,5 +1,6 @@
 package import DataModel
 package import Environment
+import Primitives
 
 /// Per-partition locks for read-modify-write requests. Waiters are admitted oldest first.
 ///
@@ -31,6 +32,7 @@ package final class PartitionLocks {
     /// - Parameter since: when the request started. It keeps a transaction from going to the back of each of its
     ///   queues.
     package func enter(_ token: Token, since: Int64 = .max, within limit: Duration, on loop: any Loop) async -> Bool {
+        loop.mustBeCurrent()
         if enterIfFree(token) { return true }
         let waiter = LockWaiter()
         waiter.since = since
@@ -52,6 +54,7 @@ package final class PartitionLocks {
 
     /// Releases the lock and passes it to the next waiter that has not timed out.
     package func leave(_ token: Token) {
+        invariant(isHeld(token), "a partition lock is released by its holder")
         guard var queue = waiting.removeValue(forKey: token) else { return }
         while !queue.isEmpty {
             let next: LockWaiter = queue.removeFirst()

@@ -1,3 +1,5 @@
+import Primitives
+
 /// A reusable object that holds the state of a request.
 protocol PooledRequest: AnyObject {
     /// The request's index in the pool while it is in use. Only the pool may use this.
@@ -35,6 +37,7 @@ struct RequestPool<Request: PooledRequest> {
 
     mutating func release(_ request: Request) {
         let index: Int = request.poolIndex
+        invariant(index < usedCount && all[index] === request, "a request returns to its pool once")
         usedCount &-= 1
         guard index != usedCount else { return }
         all[usedCount].poolIndex = index

@@ -1,5 +1,6 @@
 public import Cluster
 package import DataModel
+import Environment
 
 /// One shard's view of the cluster: data placement, node liveness and connections.
 ///
@@ -14,6 +15,9 @@ public final class ClusterView: @unchecked Sendable {
     public private(set) var version: UInt64 = 1
     /// The epoch of the placement that new plans use.
     public private(set) var placementEpoch: UInt64
+    /// Set on all shards when the node's `PeerHealth` says so.
+    package var localHealth: LocalHealth = .healthy
+    var spares = SpareBudget()
     private var plans: [ObjectIdentifier: ReplicaPlan] = [:]
     private var rings: [ObjectIdentifier: RingPlans] = [:]
     /// Caches the last placement lookup, which a batch or a lightweight transaction repeats many times.
@@ -32,12 +36,42 @@ public final class ClusterView: @unchecked Sendable {
         self.clock = clock
     }
 
-    /// Whether to read from a replica only as a last resort: it is unresponsive, or it reports that it cannot store
-    /// data, as with a full or failing disk.
+    /// Ranks some positions of a plan by health.
+    func ranking(_ candidates: UInt64, of plan: ReplicaPlan) -> ReplicaRanking {
+        ReplicaRanking(candidates, of: plan, self)
+    }
+
+    /// Returns some positions without those that are far behind, if the rest can meet a requirement.
+    package func withoutLaggards(_ positions: UInt64, of plan: ReplicaPlan, under rule: ConsistencyRequirement)
+        -> UInt64
+    {
+        positions & ~ranking(positions, of: plan).replaceable(of: positions, under: rule)
+    }
+
+    /// Returns the lag of each of some nodes behind the best of them, for a choice that is not among the replicas of a range.
+    package func lags(of nodes: [NodeID]) -> [UInt64] {
+        let conditions: [PeerCondition?] = nodes.map { $0 == local ? nil : messages.condition(of: $0) }
+        var best = PeerCondition.Yardstick()
+        for case let condition? in conditions { best.include(condition) }
+        return conditions.map { $0?.lag(behind: best) ?? localHealth.lagNanoseconds }
+    }
+
+    /// Whether a read leaves this node's replica out, because it is far behind and its peers can meet the level.
     ///
-    /// Hot: once for each replica that a read may query.
-    func isLastResort(_ node: NodeID) -> Bool {
-        node != local && (messages.isSilent(node) || liveness.isAlive(node) && !liveness.acceptsWrites(node))
+    /// Hot: once per read.
+    @inline(__always)
+    package func readsElsewhere(_ plan: ReplicaPlan, at level: Consistency) -> Bool {
+        localHealth != .healthy && hasBetterReaders(plan, level)
+    }
+
+    @inline(never)
+    private func hasBetterReaders(_ plan: ReplicaPlan, _ level: Consistency) -> Bool {
+        guard plan.localBit != 0, level != .nodeLocal, !level.isSerial else { return false }
+        let rule: ConsistencyRequirement = plan.readRule(level)
+        let order: [Int] = ranking(plan.alive(liveness) & rule.members, of: plan).order
+        if ReadCoordinator.choose(rule, order).contains(plan.localPosition) { return false }
+        reached(.readAvoidsOwnReplica)
+        return true
     }
 
     /// Switches to a new topology and clears the cached plans.

@@ -24,6 +24,7 @@ public final class ReplicaPlan {
     private var lastRead: (level: Consistency, group: ConsistencyRequirement.Group)?
     /// The links to the replicas, indexed by position and created on first use.
     private var links: [PeerLink?]
+    private var localRackPositions: UInt64?
     /// Bit masks of the consistency levels that are known to need no other node.
     private var localReadLevels: UInt16 = 0
     private var localWriteLevels: UInt16 = 0
@@ -58,7 +59,7 @@ public final class ReplicaPlan {
         return groups.filter { $0.nonzeroBitCount > 1 }
     }
 
-    private static func mask(_ count: Int) -> UInt64 {
+    static func mask(_ count: Int) -> UInt64 {
         count >= 64 ? .max : (1 << UInt64(count)) &- 1
     }
 
@@ -107,8 +108,11 @@ public final class ReplicaPlan {
 
     /// Whether this node is not a replica, and a read at a level may fetch data from one replica and digests from the
     /// others. Hot: once per request.
-    public func isFetched(at level: Consistency) -> Bool {
-        guard localPosition < 0, !level.isSerial, level != .nodeLocal, case let rule = readRule(level) else {
+    public func isFetched(at level: Consistency) -> Bool { localPosition < 0 && canFetch(at: level) }
+
+    /// Whether a read at a level may fetch data from one peer and digests from others. Hot: once per request.
+    package func canFetch(at level: Consistency) -> Bool {
+        guard !level.isSerial, level != .nodeLocal, case let rule = readRule(level) else {
             return false
         }
         return rule.others.isEmpty && rule.needed > 0
@@ -158,6 +162,14 @@ public final class ReplicaPlan {
         return link
     }
 
+    /// The positions of the replicas in this node's rack.
+    func localRack(of messages: ShardMessages) -> UInt64 {
+        if let localRackPositions { return localRackPositions }
+        let found: UInt64 = positions { messages.isInLocalRack(self.set.node(at: $0)) }
+        localRackPositions = found
+        return found
+    }
+
     /// Returns the positions of the replicas that are up and accept writes. Hot: once per write.
     public func writable(_ liveness: Liveness) -> UInt64 {
         if up.version != liveness.version { refreshLiveness(at: liveness) }
@@ -203,9 +215,9 @@ extension ClusterView {
     @inline(never)
     package func alive(of plan: ReplicaPlan) -> UInt64 { plan.alive(liveness) }
 
-    /// The natural replicas that are up and are not a last resort.
+    /// The natural replicas that are up and have no lag.
     package func preferredReaders(of plan: ReplicaPlan) -> UInt64 {
-        alive(of: plan) & plan.positions { !isLastResort(plan.set.natural[$0]) }
+        ranking(alive(of: plan) & plan.readers, of: plan).healthy
     }
 
     @inline(never)

@@ -1,5 +1,6 @@
 import DataModel
 import Environment
+import Primitives
 import Synchronization
 
 /// Admits each of this node's transactions to all of its partitions atomically, oldest first.
@@ -62,6 +63,7 @@ final class TransactionQueue: Sendable {
         }
 
         mutating func take(_ tokens: [Token], shared: Set<Token>) {
+            invariant(tokens.allSatisfy { isAvailable($0, shared: shared) }, "only readers share a partition")
             for token in tokens { held[token, default: 0] += shared.contains(token) ? 1 : 0 }
         }
 
@@ -106,6 +108,7 @@ final class TransactionQueue: Sendable {
 
     func leave(_ tokens: [Token]) {
         change(at: tokens) { state in
+            invariant(tokens.allSatisfy { state.held[$0] != nil }, "a transaction leaves partitions that it holds")
             for token in tokens { state.held[token] = state.held[token].flatMap { $0 > 1 ? $0 - 1 : nil } }
         }
     }

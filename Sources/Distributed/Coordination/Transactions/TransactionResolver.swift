@@ -132,6 +132,7 @@ final class TransactionResolver: Sendable {
         }
         let areAllChosen: Bool = all.allSatisfy(\.finding.isChosen)
         if areAllChosen {
+            reached(.transactionCompletedByResolver)
             try await recordForBackups(
                 all.compactMap { (inspection: Inspection) in
                     guard case .chosen(let intent) = inspection.finding, let run = inspection.run else { return nil }
@@ -141,9 +142,13 @@ final class TransactionResolver: Sendable {
             // An intent is also absent if the transaction was settled meanwhile. The others are then found recorded.
             try await each(all.filter(\.finding.isChosen)) { inspection, paxos in
                 guard let run = inspection.run else { return }
+                reached(.transactionDiscardedByResolver)
                 inspection.finding = try await paxos.inspect(inspection.participant.origin, isAborted: true, run)
             }
         }
+        invariant(
+            areAllChosen || all.contains { $0.finding == .recorded } || !all.contains(where: \.finding.isChosen),
+            "an intent is committed only if all were chosen")
         try await each(all) { inspection, paxos in
             guard case .chosen(let intent) = inspection.finding, let run = inspection.run else { return }
             try await paxos.commit(intent, run)

@@ -38,7 +38,7 @@ extension HintSink {
 ///
 ///     mutation ─┬─▶ this node's commit log and memtable
 ///               ├─▶ live replicas, one message each; one per remote datacenter, where it is relayed
-///               └─▶ hints for replicas that are down, time out or fail
+///               └─▶ hints for replicas that are down, have a full backlog, time out or fail
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 public final class WriteCoordinator: @unchecked Sendable {
@@ -46,16 +46,15 @@ public final class WriteCoordinator: @unchecked Sendable {
     public let replica: ReplicaShard
     private let hints: any HintSink
     private var operations = RequestPool<WriteOperation>()
-    package var window: WriteWindow = WriteWindow()
-    /// The writes that wait for the window, oldest first.
-    private var waiters: ArraySlice<(deadline: UInt64, retry: () -> Void)> = []
-    private var isRetrying: Bool = false
+    let localGate: WriteGate
+    let globalGate: WriteGate
+    var backlog: WriteBacklog
     private var isSweeping = false
     private var sweepCount = 0
     /// Counts relayed writes, to rotate the relay among the replicas of a remote datacenter.
-    private var relayCount = 0
+    var relayCount = 0
 
-    /// The limit on in-flight writes. Further ones are rejected with OVERLOADED.
+    /// The limit on writes whose clients are waiting. Further ones are rejected with OVERLOADED.
     private static let activeLimit = 65_536
     /// The interval between deadline checks. They catch writes that wait for the local disk, which has no other timer.
     private static let sweepInterval: Duration = .milliseconds(250)
@@ -66,6 +65,9 @@ public final class WriteCoordinator: @unchecked Sendable {
         self.view = view
         self.replica = replica
         self.hints = hints
+        self.localGate = WriteGate(replica.store.loop, replica.host.time)
+        self.globalGate = WriteGate(replica.store.loop, replica.host.time)
+        self.backlog = WriteBacklog(limitPerPeer: replica.store.waitingWriteByteLimit)
     }
 
     /// Starts a write. `observer` is notified of the outcome, possibly before this returns.
@@ -93,17 +95,21 @@ public final class WriteCoordinator: @unchecked Sendable {
         if level != .any, let shortage = rule.shortage(alive: alive) {
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
-        guard operations.usedCount < WriteCoordinator.activeLimit else { throw CoordinationFailure.overloaded }
-        if table?.writeStages.contains(.feed) == true, let change = try replica.changes?.stamper.begin(mutation) {
+        guard operations.usedCount &- backlog.count < WriteCoordinator.activeLimit else {
+            throw CoordinationFailure.overloaded
+        }
+        let stages: WriteStages = table?.writeStages ?? []
+        if stages.contains(.feed), let change = try replica.changes?.stamper.begin(mutation) {
             let bytes: [UInt8] = change.bytes
             let operation: WriteOperation = begin(
                 bytes.span.bytes, ticket, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
-            operation.change = change
+            (operation.change, operation.waitsForViews) = (change, stages.contains(.views))
             if plan.localPosition >= 0 { writeLocally(bytes.span.bytes, table, plan, operation, timeoutMilliseconds) }
             return writeToPeers(bytes.span.bytes, plan, alive, operation, timeoutMilliseconds)
         }
         let operation: WriteOperation = begin(
             mutation, ticket, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
+        operation.waitsForViews = stages.contains(.views)
         if plan.localPosition >= 0 { writeLocally(mutation, table, plan, operation, timeoutMilliseconds) }
         writeToPeers(mutation, plan, alive, operation, timeoutMilliseconds)
     }
@@ -118,6 +124,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         ])
         let operation: WriteOperation = begin(
             mutation, ticket, plan, rule, .all, .simple, timeoutMilliseconds, observer, tag: tag, nil)
+        operation.leaveWindow()
         let alive: UInt64 = view.writable(of: plan, for: mutation)
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount) {
             let bit: UInt64 = 1 << UInt64(position)
@@ -125,7 +132,7 @@ public final class WriteCoordinator: @unchecked Sendable {
                 operation.confirm(position)
             } else if position == plan.localPosition {
                 writeLocally(mutation, table, plan, operation, timeoutMilliseconds)
-            } else if alive & bit == 0 {
+            } else if alive & bit == 0 || isFlooded(position, of: plan, among: alive) {
                 operation.skipDownReplica(position, plan.set.node(at: position))
             } else {
                 let link: PeerLink = plan.link(at: position, of: view.messages)
@@ -207,7 +214,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             placementEpoch: plan.placement == 0 ? nil : plan.placement,
             truncation: ticket.truncation ?? replica.admission.newestTruncation, madeAt: ticket.madeAt)
         observer.holds(byteCount: mutation.byteCount)
-        window.begin(byteCount: mutation.byteCount)
+        gate(for: level).window.begin(byteCount: mutation.byteCount)
         return operation
     }
 
@@ -215,6 +222,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         _ mutation: RawSpan, _ plan: ReplicaPlan, _ alive: UInt64, _ operation: WriteOperation,
         _ timeoutMilliseconds: UInt32
     ) {
+        let alive: UInt64 = backlog.isLarge ? withoutLaggards(alive, plan, operation.quorum) : alive
         var relayed: UInt64 = 0
         for group in plan.remoteGroups where (group & alive).nonzeroBitCount > 1 {
             relayed |= relay(mutation, to: group & alive, plan, operation, timeoutMilliseconds)
@@ -261,6 +269,12 @@ public final class WriteCoordinator: @unchecked Sendable {
 
     /// Applies the write asynchronously because this node cannot accept it now. The other replicas get it meanwhile.
     private func writeLocallyLater(_ bytes: [UInt8], _ operation: WriteOperation) {
+        // The wait would hold the client's memory for as long as the disk hangs. Repair delivers the write instead.
+        if view.localHealth == .stalled, let plan = operation.plan, plan.localPosition >= 0,
+            operation.quorum.rule.isMet(by: view.writable(of: plan) & ~(1 << UInt64(plan.localPosition)))
+        {
+            return operation.recordFailure(plan.localPosition, view.local, .timedOut)
+        }
         let (generation, ticket, trace) = (operation.generation, operation.ticket, operation.trace)
         let box = OperationBox(operation)
         // The copy may outlive the response to the client.
@@ -295,58 +309,10 @@ public final class WriteCoordinator: @unchecked Sendable {
             timeoutMilliseconds: timeoutMilliseconds,
             placement: operation.placement, trace: operation.trace)
         guard outcome == .ready else { return operation.recordFailure(position, link.peer, .nodeDown) }
+        if operation.waitsForViews { link.leaveUntimed() }
         if isChecked { operation.ticket.write(to: &link.output) }
         link.output.write(mutation)
         link.end()
-    }
-
-    /// Sends a mutation to one replica in a remote datacenter, which relays it to the others and returns their
-    /// responses. The relay rotates among the replicas.
-    ///
-    /// - Returns: The positions that the message covers; 0 if it could not be sent to any replica.
-    private func relay(
-        _ mutation: RawSpan, to positions: UInt64, _ plan: ReplicaPlan, _ operation: WriteOperation,
-        _ timeoutMilliseconds: UInt32
-    ) -> UInt64 {
-        relayCount &+= 1
-        let count: Int = positions.nonzeroBitCount
-        let isChecked: Bool = view.messages.checksWrites
-        for attempt in 0..<count {
-            let first: Int = WriteCoordinator.position((relayCount &+ attempt) % count, in: positions)
-            let link: PeerLink = view.messages.link(to: plan.set.node(at: first), lane: .data)
-            let outcome: SendOutcome = link.begin(
-                isChecked ? .checkedForwardedMutation : .forwardedMutation, for: operation, tag: operation.tag(first),
-                timeoutMilliseconds: timeoutMilliseconds,
-                placement: operation.placement, trace: operation.trace)
-            guard outcome == .ready else { continue }
-            var forwarded = ForwardedMutation(to: &link.output)
-            var relayedPositions: UInt64 = 0
-            var rest: UInt64 = positions & ~(1 << UInt64(first))
-            while rest != 0 {
-                let position: Int = rest.trailingZeroBitCount
-                rest &= rest &- 1
-                let receiver: any ReplyReceiver =
-                    operation.trace.map { link.traced(operation, $0, .mutation) } ?? operation
-                let request: UInt64 = link.expectAnswer(
-                    for: receiver, tag: operation.tag(position), timeoutMilliseconds: timeoutMilliseconds)
-                if request == 0 { continue }
-                forwarded.add(plan.set.node(at: position), request, to: &link.output)
-                relayedPositions |= 1 << UInt64(position)
-            }
-            if isChecked { operation.ticket.write(to: &link.output) }
-            forwarded.finish(mutation, to: &link.output)
-            operation.relay(to: relayedPositions)
-            link.end()
-            return relayedPositions | 1 << UInt64(first)
-        }
-        return 0
-    }
-
-    /// Returns the index of the set bit that has `rank` set bits below it.
-    private static func position(_ rank: Int, in positions: UInt64) -> Int {
-        var rest: UInt64 = positions
-        for _ in 0..<rank { rest &= rest &- 1 }
-        return rest.trailingZeroBitCount
     }
 
     /// Resends the mutation directly to a replica, after its relay failed or the ticket was renewed.
@@ -418,27 +384,6 @@ public final class WriteCoordinator: @unchecked Sendable {
         hints.keep(deletions.span.bytes, for: node, madeAt: madeAt)
     }
 
-    // MARK: Window
-
-    /// Whether a client's write should call `waitForWindow` first.
-    package var mustWait: Bool { window.isFull || !waiters.isEmpty && !isRetrying }
-
-    /// Calls `retry` when it is the write's turn, or after its deadline.
-    package func waitForWindow(until deadline: UInt64, _ retry: @escaping () -> Void) {
-        if waiters.isEmpty { pollWindow() }
-        waiters.append((deadline, retry))
-    }
-
-    private func pollWindow() {
-        _ = replica.store.loop.schedule(after: .milliseconds(1)) { [self] in
-            let now: UInt64 = replica.host.time.monotonicNanoseconds
-            isRetrying = true
-            while let first = waiters.first, !window.isFull || first.deadline <= now { waiters.removeFirst().retry() }
-            isRetrying = false
-            if waiters.isEmpty { waiters = [] } else { pollWindow() }
-        }
-    }
-
     // MARK: Operation pool
 
     package var activeCount: Int { operations.usedCount }
@@ -456,7 +401,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         isSweeping = true
         _ = replica.store.loop.schedule(after: WriteCoordinator.sweepInterval) { [self] in
             let now: UInt64 = self.replica.host.time.monotonicNanoseconds
-            window.tick()
+            for gate in [localGate, globalGate] { gate.window.tick() }
             for operation in operations.inUse { operation.noteTime(now) }
             // Finished operations leave the pool's list, so iterate over a copy of the overdue ones.
             let overdue: [WriteOperation] = self.operations.inUse.filter {
@@ -465,11 +410,13 @@ public final class WriteCoordinator: @unchecked Sendable {
             for operation in overdue where operation.isActive && operation.deadlineNanoseconds < now {
                 operation.deadlinePassed()
             }
+            for operation in operations.inUse.filter(\.awaitsRelay) { bypassSlowRelays(of: operation) }
             // A write that an observer started above must not start a second timer.
             isSweeping = false
             self.sweepCount &+= 1
             if self.sweepCount % WriteCoordinator.sweepsPerTrim == 0 { self.operations.trim() }
-            if self.operations.usedCount > 0 || self.operations.isLarge || window.isLimited { self.startSweep() }
+            let isLimited: Bool = localGate.window.isLimited || globalGate.window.isLimited
+            if operations.usedCount > 0 || operations.isLarge || isLimited { startSweep() }
         }
     }
 }

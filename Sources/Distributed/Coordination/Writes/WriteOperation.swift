@@ -3,17 +3,6 @@ import DataModel
 import Environment
 import Primitives
 
-/// Receives the outcome of a coordinated write. Called once, on the coordinating loop.
-public protocol WriteObserver: AnyObject {
-    func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?)
-    /// Reports a change, positive or negative, in the bytes that the coordinator holds for the observer's writes.
-    func holds(byteCount: Int)
-}
-
-extension WriteObserver {
-    public func holds(byteCount: Int) {}
-}
-
 /// One in-flight write. It tracks the responses, and keeps the mutation for hints to the replicas that miss it.
 ///
 ///     start ─▶ responses, failures, commit log ─▶ observer notified, once ─▶ last replica done ─▶ back to the pool
@@ -31,7 +20,6 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private(set) var startNanoseconds: UInt64 = 0
     private(set) var deadlineNanoseconds: UInt64 = 0
     private(set) var isActive = false
-    /// Nil for nearly all writes.
     private(set) var trace: RequestTrace?
     /// Increases with each reuse of the object, so that responses to an earlier write are ignored.
     private(set) var generation: UInt64 = 0
@@ -40,12 +28,20 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     var ticket = WriteTicket(.client)
     /// Set if the table has a change feed.
     var change: PendingChange?
+    /// Whether the replicas wait for those of views, so that their response times say nothing about themselves.
+    var waitsForViews = false
     /// Nil once the client has its response.
     private(set) var observer: (any WriteObserver)?
     private var tag: UInt64 = 0
     private var failures: [NodeID: ReplicaFailure] = [:]
     /// The positions of the replicas that get the write through a relay in their datacenter.
     private var relayed: UInt64 = 0
+    /// The positions of those relays, and of the replicas that were then also sent the write directly.
+    private var relays: UInt64 = 0
+    private var bypassed: UInt64 = 0
+    /// Whether the write counts in its `WriteWindow`. Afterward it counts in the backlog of these silent replicas.
+    private var isInWindow = false
+    private var backlogged: UInt64 = 0
     /// Whether a replica knows of a newer placement.
     private var isStale = false
     /// Whether too few replicas are reachable, and only the local write is still awaited.
@@ -78,7 +74,8 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         if trace != nil { self.trace = trace }
         self.isActive = true
         self.generation &+= 1
-        self.relayed = 0
+        (self.relayed, self.relays, self.bypassed) = (0, 0, 0)
+        (self.isInWindow, self.waitsForViews) = (true, false)
         self.isStale = false
         self.hasDeferredTimeout = false
         self.awaitsHint = false
@@ -87,8 +84,31 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     func noteTime(_ now: UInt64) { isSlow = now &- startNanoseconds > (deadlineNanoseconds &- startNanoseconds) / 4 }
 
+    /// Exempts a write that is no client's, and whose sender has its own limit, from the window and the backlogs.
+    func leaveWindow() {
+        isInWindow = false
+        coordinator.gate(for: level).window.begin(byteCount: -mutation.count)
+    }
+
     /// Records which replicas get the write through a relay.
-    func relay(to positions: UInt64) { relayed |= positions }
+    func relay(to positions: UInt64, through position: Int) {
+        relayed |= positions
+        relays |= 1 << UInt64(position)
+    }
+
+    /// Whether the client waits for a replica that gets the write through a relay.
+    var awaitsRelay: Bool { observer != nil && relayed & quorum.silent & quorum.rule.members != 0 }
+
+    /// Returns the silent relays among some positions, and the silent replicas that depend on a relay.
+    func relaying(in positions: UInt64) -> (relays: UInt64, waiting: UInt64) {
+        (relays & positions & quorum.silent, relayed & positions & quorum.silent)
+    }
+
+    func bypassRelay(_ position: Int, _ node: NodeID) {
+        relayed &= ~(1 << UInt64(position))
+        bypassed |= 1 << UInt64(position)
+        coordinator.sendAgain(position, node, self)
+    }
 
     /// The epoch of the placement that the write uses.
     var placement: UInt64 { plan?.placement ?? 0 }
@@ -150,6 +170,11 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         if case .timedOut = failure { return deadlinePassed() }
         if case .refused(_, TransportFailure.stalePlacement, _) = failure { isStale = true }
         let bit: UInt64 = 1 << UInt64(position)
+        // The replica has two requests, and the other may still succeed.
+        guard bypassed & bit == 0 else {
+            bypassed &= ~bit
+            return
+        }
         if relayed & bit != 0, case .unreachable = failure {
             // The relay is unreachable, but the replica itself may not be.
             relayed &= ~bit
@@ -162,7 +187,11 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
         guard isActive, tag == generation, let plan else { return }
         switch end {
-        case .durable: confirm(plan.localPosition)
+        case .durable where waitsForViews: confirm(plan.localPosition)
+        case .durable:
+            let messages: ShardMessages = coordinator.view.messages
+            messages.noteLocalWrite(over: plan.link(at: plan.localPosition, of: messages), since: startNanoseconds)
+            confirm(plan.localPosition)
         case .failed: recordFailure(plan.localPosition, coordinator.view.local, .unknown)
         case .timedOut: deadlinePassed()
         }
@@ -234,7 +263,9 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         switch outcome {
         case .undecided: break
         case .succeeded:
-            if isSlow { coordinator.window.noteSlowSuccess() }
+            invariant(
+                level == .any || quorum.rule.isMet(by: quorum.confirmed), "an acknowledged write has met its level")
+            if isSlow, isInWindow { coordinator.gate(for: level).window.noteSlowSuccess() }
             notifyObserver(nil)
         // Wait for the local commit log, so that the local write counts among the reported responses.
         case .failed where failures.areAllUnresponsive && isLocalWritePending: hasDeferredTimeout = true
@@ -264,9 +295,40 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         observer.coordinatedWriteEnded(tag, failure)
     }
 
+    /// Moves a decided write from the window to the backlog, and takes it out of the backlog of each replica that is done.
+    @inline(__always)
+    private func updateAccounts() {
+        #if PLANTS
+        if InjectedBug.isEnabled(.backlogHoldsWindow), !quorum.isOver { return }
+        #endif
+        let byteCount: Int = mutation.count &+ WriteBacklog.overheadByteCount
+        if isInWindow {
+            isInWindow = false
+            coordinator.gate(for: level).window.end(byteCount: mutation.count)
+            backlogged = quorum.silent
+            if backlogged != 0 { coordinator.backlog.add(byteCount: byteCount) }
+            addToBacklogs(of: backlogged, byteCount: byteCount)
+        } else if backlogged != 0, backlogged != quorum.silent {
+            addToBacklogs(of: backlogged & ~quorum.silent, byteCount: 0 &- byteCount)
+            backlogged = quorum.silent
+            if backlogged == 0 { coordinator.backlog.remove(byteCount: byteCount) }
+        }
+    }
+
+    @inline(__always)
+    private func addToBacklogs(of positions: UInt64, byteCount: Int) {
+        guard let plan else { return }
+        for position in Positions(positions) {
+            let link: PeerLink = plan.link(at: position, of: coordinator.view.messages)
+            link.backlogByteCount &+= byteCount
+            invariant(link.backlogByteCount >= 0, "a backlog loses only the writes that it has")
+        }
+    }
+
     private func releaseIfComplete() {
-        guard isActive, quorum.isOver, quorum.isDecided else { return }
-        coordinator.window.end(byteCount: mutation.count)
+        guard isActive, quorum.isDecided else { return }
+        updateAccounts()
+        guard quorum.isOver else { return }
         if change != nil { coordinator.endChange(of: self) }
         isActive = false
         plan = nil

@@ -1,4 +1,6 @@
-/// Limits the size of a shard's replicated writes in flight while replicas acknowledge them slowly, so that further writes wait
+import Primitives
+
+/// Limits the size of a shard's unanswered replicated writes while replicas acknowledge them slowly, so that further writes wait
 /// on the coordinator instead of timing out on the replicas (docs/decisions/admission.md). A pure value.
 package struct WriteWindow {
     private(set) var byteCount: Int = 0
@@ -15,6 +17,7 @@ package struct WriteWindow {
 
     package mutating func end(byteCount: Int) {
         self.byteCount &-= byteCount
+        invariant(self.byteCount >= 0, "a write leaves its window once")
         ended.current &+= byteCount
     }
 

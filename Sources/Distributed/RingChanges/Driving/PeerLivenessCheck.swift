@@ -13,6 +13,7 @@ package final class PeerLivenessCheck: Sendable {
     private let services: RingOperations.Services
     private let isAlive: @Sendable (NodeID) -> Bool
     private let sources: Mutex<[String: Set<NodeID>]> = Mutex([:])
+    private let confirmedUntil = Mutex<[NodeID: UInt64]>([:])
     private var host: Host { services.host }
     private var local: NodeID { services.local }
 
@@ -89,6 +90,16 @@ package final class PeerLivenessCheck: Sendable {
             try await host.time.sleep(for: .seconds(1))
         }
         throw RingFailure.isAlive(node)
+    }
+
+    /// Like `waitUntilSeenDown`, but one round is enough if that has succeeded within a minute. A replacement is proposed again
+    /// after each step of any other, so that it would never begin beside many if each attempt took seconds.
+    func confirmSeenDown(_ node: NodeID) async throws {
+        let now: UInt64 = host.time.monotonicNanoseconds
+        if now < confirmedUntil.withLock({ $0[node] ?? 0 }), await !isSeenAlive(node) { return }
+        confirmedUntil.withLock { $0 = $0.filter { $0.key != node && $0.value > now } }
+        try await waitUntilSeenDown(node)
+        confirmedUntil.withLock { $0[node] = now + 60_000_000_000 }
     }
 
     package func responding(among nodes: [NodeID]) async -> [NodeID] {

@@ -6,7 +6,7 @@ package import Primitives
 /// The messages for ring changes.
 ///
 ///     ringBarrier   phase 1 (1 settle, 2 seal) │ epoch 8            empty response
-///     ringPull      change 16 │ [plan epoch 8]                      response: a reception
+///     ringPull      change 16 │ [plan epoch 8 │ [awaited ranges]]   response: a reception
 ///     ringProgress  the same                                        response: empty, or millionths 4 │ seconds left 4 │ reception
 ///     ringReady     the same                                        response: what the end must wait for, in UTF-8
 ///     ringArrival   change 16                                       empty response
@@ -33,19 +33,27 @@ package enum RingMessages {
     private static let maximumReasonByteCount = 4_096
     private static let volumeFlag: UInt8 = 128
 
-    static func encode(_ change: RingChange) -> [UInt8] {
+    /// - Parameter awaited: empty before format 16.
+    static func encode(_ change: RingChange, awaited: TokenRanges = .none) -> [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 24)
         writer.write(change.id.bytes)
-        if change.isPlanned { writer.write(change.planEpoch) }
+        if change.isPlanned || !awaited.isEmpty { writer.write(change.planEpoch) }
+        if !awaited.isEmpty { writer.write(ringRanges: awaited) }
         return writer.array()
     }
 
-    static func decodeChange(_ body: [UInt8]) throws(Refusal) -> (id: UUID, planEpoch: UInt64) {
+    static func decodeChange(_ body: [UInt8]) throws(Refusal) -> (id: UUID, planEpoch: UInt64, awaited: TokenRanges) {
         let head: [UInt8] = Array(body.prefix(16))
-        guard body.count == 16 || body.count == 24, let id = UUID(head.span.bytes) else {
+        guard body.count == 16 || body.count >= 24, let id = UUID(head.span.bytes) else {
             throw Refusal(code: malformedCode, reason: "an invalid change ID")
         }
-        return (id, body.dropFirst(16).reduce(0) { $0 << 8 | UInt64($1) })
+        let planEpoch: UInt64 = body.dropFirst(16).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
+        let rest: [UInt8] = Array(body.dropFirst(24))
+        if rest.isEmpty { return (id, planEpoch, .none) }
+        var reader = ByteReader(rest.span.bytes)
+        do throws(DecodingError) { return (id, planEpoch, try reader.readRingRanges(limit: maximumRangeCount)) } catch {
+            throw Refusal(code: malformedCode, reason: "invalid ranges: \(error)")
+        }
     }
 
     /// The nodes of the reception are those that are still fetching.

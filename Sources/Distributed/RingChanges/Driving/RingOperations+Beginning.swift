@@ -155,7 +155,7 @@ extension RingOperations {
             await self.note(change, "Waiting for \(names) to answer before the change begins")
             try await self.lookAround(for: change, since: present)
         }
-        if let replaced = change.replaced { try await witness.waitUntilSeenDown(replaced) }
+        if let replaced = change.replaced { try await witness.confirmSeenDown(replaced) }
         if change.kind == .remove, await witness.isSeenAlive(change.node) {
             try await witness.waitUntilSeenDown(change.node)
         }

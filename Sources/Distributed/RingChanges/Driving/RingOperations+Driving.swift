@@ -52,7 +52,7 @@ extension RingOperations {
             }
             driver.fenced(change)
         case .poll:
-            let arrival: ChangeDriver.Arrival = await pollReceivers(change, remaining, in: metadata)
+            let arrival: ChangeDriver.Arrival = await pollReceivers(change, remaining, driver.held, in: metadata)
             // A later ALTER KEYSPACE does not wait behind a change that is stuck, for example without disk space.
             if let target = change.target, metadata.schema.keyspace(target.keyspace)?.replication != target.options,
                 progress[change.id]?.waitReason.isEmpty == false
@@ -108,7 +108,9 @@ extension RingOperations {
     }
 
     /// Polls the receivers for their progress, and returns the ranges that all of them have fetched.
-    private func pollReceivers(_ change: RingChange, _ remaining: TokenRanges, in metadata: ClusterMetadata) async
+    private func pollReceivers(
+        _ change: RingChange, _ remaining: TokenRanges, _ held: [NodeID: TokenRanges], in metadata: ClusterMetadata
+    ) async
         -> ChangeDriver.Arrival
     {
         // Liveness is read once: a node that is asked for only some of its ranges would count as having streamed all.
@@ -122,10 +124,10 @@ extension RingOperations {
         var fetching: [NodeID] = []
         var volume: StreamVolume = StreamVolume()
         for (node, needed) in gains {
-            let reception: RangeFetchStatus? = await reception(of: change, at: node)
+            let reception: RangeFetchStatus? = await reception(
+                of: change, at: node, plan.awaitedImports(of: node, held: held))
             volume.add(reception?.volume ?? StreamVolume())
-            arrival.ranges = arrival.ranges.subtracting(needed.subtracting(reception?.held ?? TokenRanges.none))
-            arrival.bypassed.formUnion(reception?.bypassed ?? [])
+            arrival.add(reception, of: node, needing: needed)
             if reception?.state != .done { fetching.append(node) }
             if reception == nil {
                 reasons.append(isAlive(node) ? "\(node) does not answer" : plan.advice(waitingFor: [node]))
@@ -145,12 +147,12 @@ extension RingOperations {
         return arrival
     }
 
-    private func reception(of change: RingChange, at node: NodeID) async -> RangeFetchStatus? {
-        if node == local { return await proceed(with: change.id, planEpoch: change.planEpoch) }
+    private func reception(of change: RingChange, at node: NodeID, _ awaited: TokenRanges) async -> RangeFetchStatus? {
+        if node == local { return await proceed(with: change.id, planEpoch: change.planEpoch, awaited: awaited) }
         guard services.liveness.isAlive(node) else { return nil }
         do {
             let answer: [UInt8] = try await services.messenger.request(
-                .ringPull, RingMessages.encode(change), to: node, timeout: .seconds(5))
+                .ringPull, RingMessages.encode(change, awaited: awaited), to: node, timeout: .seconds(5))
             return try RingMessages.decodeReception(answer)
         } catch {
             // The node is polled again, and keeps what it has fetched.
@@ -161,14 +163,14 @@ extension RingOperations {
     /// Starts or continues this node's fetch for a change that it has applied.
     ///
     /// - Parameter planEpoch: the version of the plan for which the driver has passed the barrier.
-    func proceed(with id: UUID, planEpoch: UInt64) async -> RangeFetchStatus? {
+    func proceed(with id: UUID, planEpoch: UInt64, awaited: TokenRanges) async -> RangeFetchStatus? {
         guard let metadata = services.log.current, followedChanges[id] == planEpoch,
             metadata.change(id)?.planEpoch == planEpoch
         else { return nil }
         if let reason = confidence.wait(in: metadata) {
             return RangeFetchStatus(state: .waiting, held: .none, waitReason: reason)
         }
-        let status: RangeFetchStatus? = await receptions.proceed(with: id, in: metadata)
+        let status: RangeFetchStatus? = await receptions.proceed(with: id, in: metadata, awaited: awaited)
         if let reason = status?.waitReason, fetchWaits.updateValue(reason, forKey: id) != reason, !reason.isEmpty,
             let change = metadata.change(id), change.driver != local
         {

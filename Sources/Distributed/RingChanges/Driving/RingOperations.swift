@@ -149,7 +149,8 @@ package actor RingOperations {
             host: services.host, local: services.local, messenger: services.messenger,
             placementControl: services.placementControl, log: log)
         self.receptions = IncomingRangeStreams(
-            host: services.host, local: services.local, receiver: services.receiver, isAlive: isAlive)
+            host: services.host, local: services.local, receiver: services.receiver, isAlive: isAlive,
+            laggards: services.messenger.laggards)
     }
 
     /// Registers the handlers for ring changes. Called once, before messages arrive.
@@ -165,8 +166,8 @@ package actor RingOperations {
         let log: MetadataLog = services.log
         services.liveness.listen { [weak confidence, weak log] _, _ in confidence?.update(log?.current) }
         services.messenger.handle(.ringPull) { [weak self] message in
-            let (id, planEpoch): (UUID, UInt64) = try RingMessages.decodeChange(message.body)
-            guard let reception = await self?.proceed(with: id, planEpoch: planEpoch) else {
+            let (id, planEpoch, awaited): (UUID, UInt64, TokenRanges) = try RingMessages.decodeChange(message.body)
+            guard let reception = await self?.proceed(with: id, planEpoch: planEpoch, awaited: awaited) else {
                 throw Refusal(code: RingMessages.unknownChangeCode, reason: "The change \(id) is not known here")
             }
             return RingMessages.encode(reception)

@@ -1,5 +1,7 @@
 import Cluster
 import DataModel
+import Environment
+import Primitives
 
 /// Chooses the next step of a ring change.
 ///
@@ -12,6 +14,15 @@ struct ChangeDriver {
         var streamed: Set<NodeID> = []
         /// The nodes that may not have been among the sources.
         var bypassed: Set<NodeID> = []
+        /// All that each receiver has fetched.
+        var held: [NodeID: TokenRanges] = [:]
+
+        /// - Parameter reception: nil if the receiver has not answered.
+        mutating func add(_ reception: RangeFetchStatus?, of receiver: NodeID, needing needed: TokenRanges) {
+            held[receiver] = reception?.held
+            ranges = ranges.subtracting(needed.subtracting(reception?.held ?? TokenRanges.none))
+            bypassed.formUnion(reception?.bypassed ?? [])
+        }
     }
 
     enum Step: Equatable {
@@ -28,6 +39,8 @@ struct ChangeDriver {
     }
 
     private let settings: RingOperations.Settings
+    /// `Arrival.held` of the last poll since the last barrier.
+    private(set) var held: [NodeID: TokenRanges] = [:]
     private var fencedEpoch: UInt64 = 0
     private var nextHandover: Duration = .zero
     private var drainDeadline: Duration?
@@ -47,20 +60,24 @@ struct ChangeDriver {
         case .streaming:
             return change.mode == .withoutData || remaining.isEmpty ? .handOver(Arrival(ranges: remaining)) : .poll
         case .finishing: return change.mode == .withoutData || drainedEpoch == change.stepEpoch ? .end : .drain
-        case .reverting: return .revert
+        case .reverting:
+            reached(.handoverReverted)
+            return .revert
         case .closing: return .drop
         }
     }
 
-    mutating func fenced(_ change: RingChange) { fencedEpoch = change.stepEpoch }
+    mutating func fenced(_ change: RingChange) { (fencedEpoch, held) = (change.stepEpoch, [:]) }
 
     /// Returns whether to hand over now what has arrived. Handovers are paced, because each is a metadata change.
     ///
     /// - Parameter isPlanned: a plan hands everything over at once, so that changes can enter and leave it until then.
     mutating func polled(_ arrival: Arrival, remaining: TokenRanges, now: Duration, isPlanned: Bool = false) -> Bool {
+        held = arrival.held
         guard !arrival.ranges.isEmpty, arrival.ranges == remaining || now >= nextHandover && !isPlanned else {
             return false
         }
+        invariant(remaining.contains(arrival.ranges), "a range is handed over once")
         nextHandover = now + settings.handOverInterval
         drainDeadline = nil
         return true

@@ -16,6 +16,8 @@ package struct ChangePlan: Sendable {
     /// The nodes that this change treats as permanently dead. It does not wait for their data.
     package let lost: Set<NodeID>
     let isAlive: @Sendable (NodeID) -> Bool
+    /// The nodes that are sources only if no others will do. It does not change who receives or blocks.
+    package var slow: Set<NodeID> = []
 
     package struct Group: Sendable {
         package let strategy: ReplicationStrategy
@@ -114,14 +116,15 @@ package struct ChangePlan: Sendable {
         }.flatMap(\.keyspaces)
     }
 
-    /// Whether the joining node is one of several nodes of a range that are down. A quorum of three tolerates only one.
+    /// Whether the joining node is one of several new replicas of a range that are down. A quorum of three tolerates only one.
     var isBlockingWrites: Bool {
         change.kind == .join
             && groups.contains { (group: Group) -> Bool in
                 !metadata.keyspacesWithData(among: group.keyspaces).isEmpty
                     && group.moves.contains { (move: RangeMove) -> Bool in
                         move.gainers.contains(change.node)
-                            && (move.before + move.gainers).count(where: { !isAlive($0) }) > 1
+                            && (move.after + (metadata.formats < .jointQuorums ? move.losers : []))
+                                .count(where: { !isAlive($0) }) > 1
                     }
             }
     }
@@ -177,13 +180,14 @@ package struct ChangePlan: Sendable {
             return ([predecessor], [])
         }
         let cover = QuorumCover(
-            replicas: move.before, for: receiver, lost: exempt(of: move), preferred: assigned,
+            replicas: move.before, for: receiver, lost: exempt(of: move), preferred: assigned, slow: slow,
             strategy: group.strategy, in: topology, isAlive: isAlive)
         let missing: [NodeID] = cover.missing.filter { !isForced(past: $0) }
         let isEnough: Bool =
             missing.isEmpty || group.isExpendable
             || allowsRemoteSources && change.dead != nil && cover.coversGlobalQuorums
-        return isEnough ? (topology.nearestFirst(cover.sources + assigned, to: receiver), []) : ([], missing)
+        return isEnough
+            ? (topology.nearestFirst(cover.sources + assigned, to: receiver, slow: slow), []) : ([], missing)
     }
 
     /// Whether a leaving node is down, and no operator has resumed its change elsewhere. It keeps nothing after the end.

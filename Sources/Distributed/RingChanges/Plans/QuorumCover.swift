@@ -1,5 +1,6 @@
 package import Cluster
 import Environment
+import Primitives
 
 /// Chooses the replicas of a range to stream from so that the streams include every write that a quorum acknowledged.
 ///
@@ -20,8 +21,10 @@ package struct QuorumCover: Sendable {
     ///   - receiver: counts as a source itself if it is among the replicas and is not lost.
     ///   - lost: replicas whose data is gone. A quorum of only these cannot be intersected, and is not waited for.
     ///   - preferred: replicas to choose first.
+    ///   - slow: replicas to choose last.
     package init(
         replicas: [NodeID], for receiver: NodeID, lost: Set<NodeID>, preferred: [NodeID] = [],
+        slow: Set<NodeID> = [],
         strategy: ReplicationStrategy, in topology: Topology, isAlive: (NodeID) -> Bool
     ) {
         var localReplicas: [NodeID] = replicas
@@ -40,13 +43,15 @@ package struct QuorumCover: Sendable {
         let alive: [NodeID] = remaining.filter { $0 == receiver || isAlive($0) }
         let first: [NodeID] =
             alive.filter { $0 == receiver } + alive.filter { $0 != receiver && preferred.contains($0) }
-        let rest: [NodeID] = alive.filter { !first.contains($0) }
+        let rest: [NodeID] = alive.filter { !first.contains($0) }.sorted { !slow.contains($0) && slow.contains($1) }
         let ranked: [NodeID] = first + rest.filter(localReplicas.contains) + rest.filter { !localReplicas.contains($0) }
         var chosen: [NodeID] = Array(ranked.filter(localReplicas.contains).prefix(neededLocalCount))
         let isCoveredLocally: Bool = chosen.count == neededLocalCount
         chosen += ranked.filter { !chosen.contains($0) }.prefix(max(0, needed - chosen.count))
         let isCovered: Bool = chosen.count >= needed
         let required: [NodeID] = isCovered ? (isCoveredLocally ? [] : remainingLocal) : remaining
+        invariant(
+            lost.isDisjoint(with: chosen) && Set(chosen).count == chosen.count, "a cover has distinct, intact replicas")
         self.coversGlobalQuorums = isCovered
         self.missing = required.filter { !alive.contains($0) }.sorted()
         self.available = ranked.filter { $0 != receiver }
@@ -55,9 +60,10 @@ package struct QuorumCover: Sendable {
 }
 
 extension Topology {
-    /// Orders stream sources. Only the first is copied in full, so it should be in the receiver's datacenter.
-    package func nearestFirst(_ sources: [NodeID], to receiver: NodeID) -> [NodeID] {
-        let (all, datacenter): ([NodeID], String?) = (Set(sources).sorted(), member(receiver)?.datacenter)
+    /// Orders stream sources. Only the first is copied in full, so it should be in the receiver's datacenter and not slow.
+    package func nearestFirst(_ sources: [NodeID], to receiver: NodeID, slow: Set<NodeID> = []) -> [NodeID] {
+        let all: [NodeID] = Set(sources).subtracting(slow).sorted() + slow.intersection(sources).sorted()
+        let datacenter: String? = member(receiver)?.datacenter
         return all.filter { member($0)?.datacenter == datacenter } + all.filter { member($0)?.datacenter != datacenter }
     }
 }

@@ -11,7 +11,7 @@ struct RebuildPlan: Sendable {
 
     init(
         of local: NodeID, from datacenter: String?, keyspaces: [String]?, in metadata: ClusterMetadata,
-        isAlive: (NodeID) -> Bool
+        slow: Set<NodeID> = [], isAlive: (NodeID) -> Bool
     ) throws(RebuildFailure) {
         let topology = Topology(metadata, local: local)
         for (strategy, names) in metadata.keyspacesByStrategy {
@@ -37,12 +37,13 @@ struct RebuildPlan: Sendable {
                         open = open.subtracting(common)
                     }
                     let (sources, down): ([NodeID], [NodeID]) = RebuildPlan.sources(
-                        placed.replicas, local, datacenter, topology, isAlive)
+                        placed.replicas, local, datacenter, topology, slow, isAlive)
                     if !ClusterMetadata.builtInKeyspaces.contains(name) { missing.formUnion(down) }
                     for run in holders.runs where !(sources + run.value).isEmpty {
                         let ranges: [RingRange] = TokenRanges([placed.range]).clamped(to: run.tokens).ranges
                         if !ranges.isEmpty {
-                            bySources[topology.nearestFirst(sources + run.value, to: local), default: []] += ranges
+                            bySources[topology.nearestFirst(sources + run.value, to: local, slow: slow), default: []] +=
+                                ranges
                         }
                     }
                     let isExcused: Bool = open.isEmpty || ClusterMetadata.builtInKeyspaces.contains(name)
@@ -62,7 +63,8 @@ struct RebuildPlan: Sendable {
     /// Returns replicas that intersect every quorum, as far as they are up. Unless a datacenter is named, the remote
     /// ones alone must be sufficient, because the local datacenter may be as empty as this node.
     private static func sources(
-        _ set: ReplicaSet, _ local: NodeID, _ datacenter: String?, _ topology: Topology, _ isAlive: (NodeID) -> Bool
+        _ set: ReplicaSet, _ local: NodeID, _ datacenter: String?, _ topology: Topology, _ slow: Set<NodeID>,
+        _ isAlive: (NodeID) -> Bool
     ) -> (sources: [NodeID], missing: [NodeID]) {
         var replicas: [NodeID] = set.natural
         if let datacenter {
@@ -78,7 +80,8 @@ struct RebuildPlan: Sendable {
         var missing: [NodeID] = []
         for group in [remote, replicas] {
             let cover: QuorumCover = QuorumCover(
-                replicas: group, for: local, lost: [local], preferred: sources, strategy: set.strategy, in: topology,
+                replicas: group, for: local, lost: [local], preferred: sources, slow: slow, strategy: set.strategy,
+                in: topology,
                 isAlive: isAlive)
             sources = Set(sources + cover.sources).sorted()
             missing += cover.missing

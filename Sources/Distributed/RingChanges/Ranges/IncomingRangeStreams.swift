@@ -1,6 +1,6 @@
 import AntiEntropy
 package import Cluster
-import DataModel
+package import DataModel
 package import Environment
 package import Primitives
 
@@ -21,12 +21,26 @@ package actor IncomingRangeStreams {
         var waitingSinceNanoseconds: UInt64?
         /// The members that were down, in this node's view, when it chose sources.
         var bypassed: Set<NodeID> = []
+        /// The progress as of the last pull that succeeded. A node that waits for importers needs several.
+        var finished = StreamVolume()
+
+        func missing(of needed: [TokenRanges], in groups: [ChangePlan.Group]) -> TokenRanges {
+            zip(groups, needed).reduce(.none) { $0.union($1.1.subtracting(held[$1.0.strategy] ?? .none)) }
+        }
+
+        /// A wait that has run out blocks nothing, but lasts until the sources are back. A shorter one starts again.
+        mutating func noteWait(isBlocked: Bool, areAllUp: Bool, at now: UInt64) {
+            let since: UInt64 = waitingSinceNanoseconds ?? now
+            let hasRunOut: Bool = now &- since >= IncomingRangeStreams.localSourceTimeoutNanoseconds
+            waitingSinceNanoseconds = isBlocked || hasRunOut && !areAllUp ? since : nil
+        }
     }
 
     private let host: Host
     private let local: NodeID
     private let receiver: any RangeReceiver
     private let isAlive: @Sendable (NodeID) -> Bool
+    private let laggards: @Sendable ([Member]) -> Laggards
     /// By `RingChange.pullID`.
     private var fetches: [UUID: FetchState] = [:]
 
@@ -35,8 +49,11 @@ package actor IncomingRangeStreams {
     /// streams from all the others instead.
     private static let localSourceTimeoutNanoseconds: UInt64 = 30_000_000_000
 
-    package init(host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool)
-    {
+    package init(
+        host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool,
+        laggards: @escaping @Sendable ([Member]) -> Laggards = { _ in Laggards() }
+    ) {
+        self.laggards = laggards
         self.host = host
         self.local = local
         self.receiver = receiver
@@ -44,12 +61,12 @@ package actor IncomingRangeStreams {
     }
 
     /// Starts or continues this node's part of a change, and returns its progress.
-    package func proceed(with id: UUID, in metadata: ClusterMetadata) -> RangeFetchStatus? {
+    ///
+    /// - Parameter awaited: see `ChangePlan.awaitedImports`.
+    package func proceed(with id: UUID, in metadata: ClusterMetadata, awaited: TokenRanges = .none) -> RangeFetchStatus?
+    {
         guard let change = metadata.change(id), !change.isAborting else { return nil }
-        // The driver is asking, so it is up even if gossip has not noticed its restart. It may be the node that leaves.
-        let others: [Member] = metadata.members.filter { $0.state != .left && $0.id != local && $0.id != change.driver }
-        let down: Set<NodeID> = Set(others.map(\.id).filter { !isAlive($0) })
-        let changePlan: ChangePlan = ChangePlan(of: change, in: metadata) { !down.contains($0) }
+        let (changePlan, down): (ChangePlan, Set<NodeID>) = plan(change, in: metadata)
         // A restart would otherwise discard what has been fetched.
         if change.uncleared.contains(local) { return RangeFetchStatus(state: .running, held: .none, waitReason: "") }
         let groups: [ChangePlan.Group] = changePlan.groups
@@ -59,7 +76,7 @@ package actor IncomingRangeStreams {
         let waited: UInt64 = now &- (fetch.waitingSinceNanoseconds ?? now)
         func sources() -> RangeSources {
             RangeSources(
-                changePlan, for: local, held: fetch.held,
+                changePlan, for: local, held: fetch.held, awaited: awaited,
                 allowsRemoteSources: waited >= IncomingRangeStreams.localSourceTimeoutNanoseconds)
         }
         var plan: RangeSources = sources()
@@ -70,12 +87,8 @@ package actor IncomingRangeStreams {
             }
             plan = sources()
         }
-        var missing = TokenRanges.none
-        var needed = TokenRanges.none
-        for (group, ranges) in zip(groups, plan.needed) {
-            needed = needed.union(ranges)
-            missing = missing.union(ranges.subtracting(fetch.held[group.strategy] ?? TokenRanges.none))
-        }
+        let needed: TokenRanges = plan.needed.reduce(.none) { $0.union($1) }
+        let missing: TokenRanges = fetch.missing(of: plan.needed, in: groups)
         #if PLANTS
         // Injected bug: report the ranges as fetched without fetching them.
         if InjectedBug.isEnabled(.handOverEarly) { return RangeFetchStatus(state: .done, held: needed, waitReason: "") }
@@ -83,10 +96,13 @@ package actor IncomingRangeStreams {
             return RangeFetchStatus(state: .done, held: needed, waitReason: "")
         }
         #endif
-        if !plan.missing.isEmpty { fetch.waitingSinceNanoseconds = fetch.waitingSinceNanoseconds ?? now }
+        fetch.noteWait(isBlocked: !plan.missing.isEmpty, areAllUp: down.isEmpty, at: now)
+        let volume: StreamVolume = volume(of: fetch, change.pullID)
         if fetch.work == nil, !plan.parts.isEmpty, now >= fetch.retryAtNanoseconds {
             fetch.bypassed.formUnion(down)
-            fetch.work = begin(RangePull(of: change, to: local, parts: plan.parts, in: metadata))
+            var pull = RangePull(of: change, to: local, parts: plan.parts, in: metadata)
+            if fetch.finished.total == 0 { pull.laterParts = plan.laterParts }
+            fetch.work = begin(pull)
         }
         fetches[change.pullID] = fetch
         let unhealed: [String: TokenRanges] = unhealedRanges(changePlan, needed: plan.needed)
@@ -94,15 +110,26 @@ package actor IncomingRangeStreams {
         var status: RangeFetchStatus = RangeFetchStatus(
             state: fetch.work == nil ? .waiting : .running, held: held, waitReason: fetch.waitReason)
         if metadata.formats >= .rangeStates {
-            (status.bypassed, status.volume) = (fetch.bypassed, receiver.volume(of: change.pullID))
+            (status.bypassed, status.volume) = (fetch.bypassed, volume)
         }
         if missing.isEmpty {
             (status.state, status.waitReason) =
                 unhealed.isEmpty ? (.done, "") : (.waiting, advice(healing: unhealed.keys.sorted()))
-        } else if plan.parts.isEmpty, fetch.work == nil {
-            status.waitReason = changePlan.advice(waitingFor: plan.missing)
+        } else if plan.parts.isEmpty, fetch.work == nil, !plan.missing.isEmpty {
+            status.waitReason = advice(waitingFor: plan.missing, changePlan)
         }
         return status
+    }
+
+    /// Returns the plan as this node sees it, and the members that it cannot stream from.
+    private func plan(_ change: RingChange, in metadata: ClusterMetadata) -> (ChangePlan, Set<NodeID>) {
+        // The driver is asking, so it is up even if gossip has not noticed its restart. It may be the node that leaves.
+        let others: [Member] = metadata.members.filter { $0.state != .left && $0.id != local && $0.id != change.driver }
+        let laggards: Laggards = laggards(metadata.members)
+        let down: Set<NodeID> = Set(others.map(\.id).filter { !isAlive($0) || laggards.stalled.contains($0) })
+        var plan = ChangePlan(of: change, in: metadata) { !down.contains($0) }
+        plan.slow = laggards.slow
+        return (plan, down)
     }
 
     /// Returns the incomplete ranges that must be healed before the handover, by keyspace. The replicas that leave may be
@@ -118,6 +145,21 @@ package actor IncomingRangeStreams {
             }
         }
         return unhealed.filter { !$0.value.isEmpty }
+    }
+
+    private func volume(of fetch: FetchState, _ id: UUID) -> StreamVolume {
+        guard fetch.work != nil || !fetch.waitReason.isEmpty else { return fetch.finished }
+        let latest: StreamVolume = receiver.volume(of: id)
+        return StreamVolume(
+            done: fetch.finished.done + latest.done,
+            total: max(fetch.finished.total, fetch.finished.done + latest.total))
+    }
+
+    private func advice(waitingFor sources: [NodeID], _ plan: ChangePlan) -> String {
+        guard let hung = sources.first(where: isAlive), laggards(plan.metadata.members).stalled.contains(hung) else {
+            return plan.advice(waitingFor: sources)
+        }
+        return "Waiting for \(hung), whose disk does not respond. If that lasts, stop that node"
     }
 
     private func advice(healing keyspaces: [String]) -> String {
@@ -147,8 +189,11 @@ package actor IncomingRangeStreams {
     }
 
     private func ended(_ id: UUID, _ waitReason: String) {
+        if waitReason.isEmpty, let fetch = fetches[id] { fetches[id]?.finished = volume(of: fetch, id) }
         fetches[id]?.work = nil
         fetches[id]?.waitReason = waitReason
+        if waitReason.isEmpty { return }
+        reached(.streamRetried)
         fetches[id]?.retryAtNanoseconds = host.time.monotonicNanoseconds &+ IncomingRangeStreams.retryNanoseconds
     }
 

@@ -13,10 +13,14 @@ package struct RangePull: Sendable, Hashable {
         package var ranges: TokenRanges
         /// The nodes whose rows are merged. At most the first is copied, and the others are compared.
         package var sources: [NodeID]
+        /// See `StreamReceiver.Part.importer`.
+        package var importer: NodeID?
 
         package init(
-            strategy: ReplicationStrategy, keyspaces: [String], ranges: TokenRanges, sources: [NodeID]
+            strategy: ReplicationStrategy, keyspaces: [String], ranges: TokenRanges, sources: [NodeID],
+            importer: NodeID? = nil
         ) {
+            self.importer = importer
             self.strategy = strategy
             self.keyspaces = keyspaces
             self.ranges = ranges
@@ -36,6 +40,8 @@ package struct RangePull: Sendable, Hashable {
     package var heldKeyspaces: [String] = []
     /// See `StreamReceiver.Pull.isResumable`.
     package var isResumable: Bool = false
+    /// See `StreamReceiver.Pull.laterParts`.
+    package var laterParts: [Part] = []
 
     package static let rebuildTitle: String = "Rebuild"
 

@@ -16,11 +16,13 @@ extension RingOperations {
         omitted: @Sendable ([NodeID]) -> Void = { _ in }
     ) async throws {
         var fetched: Set<RangePull.Part> = []
+        // Read once, because other sources would count as another plan.
+        let slow: Set<NodeID> = services.messenger.laggards(among: services.log.current?.members ?? []).slow
         while true {
             try await waitForReplication(of: keyspaces, tell)
             guard let metadata = services.log.current else { throw MetadataFailure.notStarted }
             let plan: RebuildPlan = try RebuildPlan(
-                of: local, from: datacenter, keyspaces: keyspaces, in: metadata, isAlive: isAlive)
+                of: local, from: datacenter, keyspaces: keyspaces, in: metadata, slow: slow, isAlive: isAlive)
             if fetched.isSuperset(of: plan.parts) { return }
             omitted(plan.missing.sorted())
             var pull: RangePull = RangePull(

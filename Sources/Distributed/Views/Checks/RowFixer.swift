@@ -24,6 +24,7 @@ struct RowFixer: Sendable {
     func fix(_ key: RowKey, base: RowKey?) async throws -> [Fix] {
         var (fixes, other): ([Fix], RowKey?) = try await fixOne(key, base: base)
         if let other, other != key { fixes += try await fixOne(other, base: base).0 }
+        if !fixes.isEmpty { reached(.viewRowFixed) }
         return fixes
     }
 

@@ -37,7 +37,10 @@ struct ViewBacklog {
     func isFull(for kind: Kind) -> Bool { byteCounts[kind.rawValue] >= capacity }
 
     /// Counts the updates that a write is about to derive, or subtracts them if `byteCount` is negative.
-    mutating func reserve(byteCount: Int) { byteCounts[Kind.write.rawValue] += byteCount }
+    mutating func reserve(byteCount: Int) {
+        byteCounts[Kind.write.rawValue] += byteCount
+        invariant(byteCounts[Kind.write.rawValue] >= 0, "a write returns no more of the view backlog than it reserved")
+    }
 
     mutating func add(_ entry: Entry) -> Int64 {
         entries[nextSequence] = entry

@@ -31,6 +31,7 @@ final class ViewOutbox: @unchecked Sendable {
 
     /// The mutation that stores a batch.
     func storing(_ batch: ViewBatch, sequence: Int64) -> [UInt8] {
+        replica.store.loop.mustBeCurrent()
         lastTimestamp = max(lastTimestamp, replica.host.time.wallMicroseconds)
         var row: DecodedRow = DecodedRow()
         row.cells = [DecodedCell(column: column, timestamp: lastTimestamp, value: batch.bytes[...])]
@@ -52,6 +53,7 @@ final class ViewOutbox: @unchecked Sendable {
             guard row.key.partition != partition, let cell = try DecodedRow(row.body).cell(of: column) else { continue }
             if newest.last?.partition != row.key.partition { newest.append((row.key.partition, .min)) }
             newest[newest.count - 1].timestamp = max(newest[newest.count - 1].timestamp, cell.timestamp)
+            reached(.viewUpdateReplayed)
             page.append(try ViewBatch(Array(cell.value)))
             byteCount += cell.value.count
             guard byteCount >= 64 << 10 else { continue }

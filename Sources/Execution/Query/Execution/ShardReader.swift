@@ -222,7 +222,10 @@ final class ShardReader: @unchecked Sendable {
     private func readStored(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws {
         let placed: [PlacedRead]? = try proxy.placedParts(read.commands, plan, context.consistency)
         if let placed, read.mayScanLocalReplica {
-            read.scansLocalReplica = placed.allSatisfy { $0.plan.canReadLocally(at: context.consistency) }
+            read.scansLocalReplica = placed.allSatisfy {
+                $0.plan.canReadLocally(at: context.consistency)
+                    && !proxy.coordination.view.readsElsewhere($0.plan, at: context.consistency)
+            }
         }
         if var parts = placed, !read.scansLocalReplica {
             if read.commands.count == 1 { parts = try proxy.joined(parts, of: plan.table, context.consistency) }

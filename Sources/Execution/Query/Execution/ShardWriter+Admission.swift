@@ -78,8 +78,8 @@ extension ShardWriter {
         group.writeMemory.noteEnd(of: charge.byteCount, wasSlow: wasSlow, limit: writeMemoryLimit)
     }
 
-    func waitForWindow(_ byteCount: Int, _ deadline: Deadline) async throws(CQLError) {
-        if await coordination.writes.waitForWindow(byteCount: byteCount, until: deadline.nanoseconds) { return }
+    func waitForWindow(_ byteCount: Int, _ level: Consistency, _ deadline: Deadline) async throws(CQLError) {
+        if await coordination.writes.gate(for: level).wait(byteCount: byteCount, until: deadline.nanoseconds) { return }
         throw coordination.view.cqlError(.overloaded)
     }
 }

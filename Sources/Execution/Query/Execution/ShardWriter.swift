@@ -217,7 +217,7 @@ final class ShardWriter: @unchecked Sendable {
         let ticket = WriteTicket(.client, schemaEpoch: context.schemaEpoch)
         let deadline = Deadline(configuration.timeouts.write, requested: context.timeout, host.time)
         if kind == .logged, workItems.count > 1 {
-            try await waitForWindow(workItems.reduce(0) { $0 + ($1.mutation?.count ?? 0) }, deadline)
+            try await waitForWindow(workItems.reduce(0) { $0 + ($1.mutation?.count ?? 0) }, level, deadline)
             return try await writeLogged(workItems, level, ticket, deadline, context.trace)
         }
         let kind: WriteKind = workItems.count <= 1 ? .simple : .unloggedBatch
@@ -267,9 +267,9 @@ final class ShardWriter: @unchecked Sendable {
         let completions = WriteCompletionGroup()
         var last: LogPosition = .start
         for var work in workItems {
-            if coordination.writes.mustWait {
+            if coordination.writes.gate(for: options.level).mustWait {
                 try work.encodeAhead()
-                try await waitForWindow(work.mutation?.count ?? 0, options.deadline)
+                try await waitForWindow(work.mutation?.count ?? 0, options.level, options.deadline)
             }
             guard let table = store.table(work.table.definition.id) else {
                 throw CQLError.invalid(message: "table \(work.table.name) does not exist")

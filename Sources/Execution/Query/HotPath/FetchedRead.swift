@@ -6,7 +6,7 @@ import Environment
 import Primitives
 import Storage
 
-/// A simple read on a coordinator that is not a replica. It builds the response from one replica's data once enough
+/// A simple read on a coordinator that is not a replica, or is far behind. It builds the response from one replica's data once enough
 /// digests match. Any other outcome except a timeout falls back to the general path, which repeats the read.
 ///
 /// Hot: allocated once per such read. Confined to its event loop.
@@ -63,7 +63,7 @@ private final class FetchedRead: RowReadObserver {
     }
 }
 
-/// Starts the reads of partitions that this node does not store.
+/// Starts the reads that do not use a replica on this node.
 struct ReplicaFetcher {
     let executor: ShardExecutor
 
@@ -76,7 +76,7 @@ struct ReplicaFetcher {
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token,
         _ observer: any FastObserver
     ) -> FastOutcome {
-        guard plan.isFetched(at: request.parameters.consistency), statement.pages.isWorthTrying(),
+        guard plan.canFetch(at: request.parameters.consistency), statement.pages.isWorthTrying(),
             let (pending, parameters, alive) = startFetch(statement, request, plan, token)
         else { return .notFast }
         let (read, buffers) = (FetchedRead(executor, statement, request, page: nil, token, observer), executor.buffers)

@@ -9,7 +9,7 @@ import Storage
 /// A write that runs as independent parts, on the shards of its partitions.
 package final class SplitWrite: Sendable {
     fileprivate let batch: SimpleBatch
-    fileprivate let level: Consistency
+    package let level: Consistency
     /// Whether it goes through the batchlog. It then has a single part.
     fileprivate let isLogged: Bool
     /// Set if its parts need tasks.
@@ -173,7 +173,7 @@ package struct RequestSplitter {
     package func write(part: Int, of write: SplitWrite, observer: any FastObserver, tag: UInt64) throws -> FastOutcome {
         var ticket: WriteTicket = WriteTicket(.client, schemaEpoch: write.batch.schemaEpoch)
         if write.isLogged, let memory = write.memory {
-            if executor.coordination.writes.mustWait { return .noRoom }
+            if executor.coordination.writes.gate(for: write.level).mustWait { return .noRoom }
             let deadline: Deadline = Deadline(executor.configuration.timeouts.write, executor.time)
             return executor.startWriteTask(byteCount: write.byteCount, observer, tag) { [executor, ticket] in
                 defer { executor.writer.noteEnd(of: memory.charge) }

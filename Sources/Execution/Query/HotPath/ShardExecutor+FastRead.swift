@@ -27,7 +27,7 @@ extension ShardExecutor {
         let shard: Int = slices.shard(of: token)
         if shard != index { return .elsewhere(shard) }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
-        guard plan.canReadLocally(at: level) else {
+        guard plan.canReadLocally(at: level), !coordination.view.readsElsewhere(plan, at: level) else {
             return try readWithPeers(statement, request, plan, token, observer)
         }
         let now: Int64? = statement.store.hasLargeRows ? time.wallMicroseconds : nil
@@ -120,7 +120,9 @@ extension ShardExecutor {
         _ observer: any FastObserver
     ) throws -> FastOutcome {
         let level: Consistency = request.parameters.consistency
-        guard plan.canCompareLocally(at: level) else {
+        let isLeftOut: Bool = coordination.view.readsElsewhere(plan, at: level)
+        guard plan.canCompareLocally(at: level), !isLeftOut else {
+            guard plan.localPosition < 0 || isLeftOut else { return .notFast }
             return ReplicaFetcher(executor: self).fetchRow(statement, request, plan, token, observer)
         }
         let (group, alive) = (plan.readGroup(level), coordination.view.alive(of: plan))

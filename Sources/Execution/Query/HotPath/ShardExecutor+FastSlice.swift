@@ -41,7 +41,8 @@ extension ShardExecutor {
         turnStepCount &+= 16
         if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
         guard let (command, page) = try? bindSlice(statement, request, token) else { return .notFast }
-        if plan.localPosition < 0 {
+        if plan.localPosition < 0 || coordination.view.readsElsewhere(plan, at: level) {
+            guard plan.canFetch(at: level) else { return .notFast }
             return ReplicaFetcher(executor: self).fetchPage(statement, request, plan, command, page, observer)
         }
         lendRows(to: run)

@@ -63,7 +63,8 @@ package enum ReplicaState: Hashable, Sendable {
     package func permits(_ use: Use) -> Bool {
         switch self {
         case .notOwned: use == .purgeTombstones || use == .deleteRows
-        case .receiving, .received, .incomplete: false
+        case .receiving, .incomplete: false
+        case .received: use == .stream
         case .complete: use != .deleteRows
         case .retained(.missing): use == .stream
         case .retained: use == .purgeTombstones

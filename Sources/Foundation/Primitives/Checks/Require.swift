@@ -18,6 +18,18 @@ public func expensively(_ check: () -> Void) {
     #endif
 }
 
+/// Asserts an invariant in debug builds and in the simulator only. Unlike `require`, it may depend on what peers and disks
+/// have supplied, because these never stop a node that is in service.
+@inlinable
+@inline(__always)
+package func invariant(
+    _ rule: @autoclosure () -> Bool, _ text: @autoclosure () -> String, file: StaticString = #fileID, line: UInt = #line
+) {
+    #if EXPENSIVE_CHECKS
+    if !rule() { invariantViolated(text(), file: file, line: line) }
+    #endif
+}
+
 @inline(never)
 @usableFromInline
 func invariantViolated(_ text: String, file: StaticString, line: UInt) -> Never {

@@ -83,6 +83,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let indexExpiry = FormatVersion(rawValue: 16)
     /// SSTables store the large values and collections of rows separately.
     package static let largeRows = FormatVersion(rawValue: 16)
+    /// Requests during a ring change need a quorum of the old and of the new replicas, and a rack is replaced at once.
+    package static let jointQuorums = FormatVersion(rawValue: 16)
 
     /// The newest version that this release supports.
     package static let newest = FormatVersion(rawValue: 16)

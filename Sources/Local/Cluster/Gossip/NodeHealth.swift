@@ -6,6 +6,8 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
     package enum Impairment: String, CaseIterable, Sendable {
         /// The node rejects writes, so coordinators store hints for it.
         case writes
+        /// The node's disk hangs. It still gets writes, but coordinators choose other replicas where they can.
+        case disk
         /// The node's clock is wrong, so it assigns no timestamps.
         case time
         /// The node cannot reach the majority that metadata changes need.
@@ -28,7 +30,7 @@ package struct NodeHealth: Hashable, Sendable, CustomStringConvertible {
     package var isHealthy: Bool { reasons.isEmpty }
 
     /// Whether the node serves requests from clients and peers. The lack of a majority does not prevent that.
-    package var isServing: Bool { reasons[.writes] == nil && reasons[.time] == nil && reasons[.metadata] == nil }
+    package var isServing: Bool { [.writes, .disk, .time, .metadata].allSatisfy { reasons[$0] == nil } }
 
     package var description: String {
         Impairment.allCases.compactMap { reasons[$0] }.joined(separator: "; ")

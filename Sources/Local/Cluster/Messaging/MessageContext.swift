@@ -102,6 +102,7 @@ final class MessageContext: Sendable {
     /// Decides which processes may connect. Without it, all may.
     let register: MemberRegister?
     let epoch = Atomic<UInt64>(0)
+    let health = PeerHealth()
     /// Called when a member has a later epoch than this node.
     let memberIsAhead = Hook<@Sendable (UInt64) -> Void>()
     private let lockedIdentity: Mutex<MessageIdentity>

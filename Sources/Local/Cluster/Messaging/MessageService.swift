@@ -38,6 +38,12 @@ package final class MessageService: Messenger, Sendable {
         listener.withLock { $0 = bound }
     }
 
+    package var health: PeerHealth { context.health }
+
+    package func conditions(of nodes: [NodeID]) -> [PeerCondition] {
+        health.conditions(of: nodes, at: context.host.time.monotonicNanoseconds)
+    }
+
     package var address: SocketAddress? { listener.withLock { $0?.address } }
 
     /// Stops listening, closes all connections, and fails pending requests with `.closed`.
@@ -67,6 +73,7 @@ package final class MessageService: Messenger, Sendable {
 
     package func setMembers(_ members: [Member]) {
         context.register?.setMembers(members)
+        context.health.retain(members)
         apply(moved.withLock { $0.update(members) })
     }
 
@@ -79,6 +86,10 @@ package final class MessageService: Messenger, Sendable {
     private func apply(_ members: [Member]) {
         let directory = PeerDirectory(members)
         for shard in shards { shard.run { $0.apply(directory) } }
+    }
+
+    package func setDelays(_ delays: AddedDelays) async {
+        for shard in shards { await shard.loop.value { shard.delays = delays } }
     }
 
     package func setEpoch(_ epoch: UInt64) {

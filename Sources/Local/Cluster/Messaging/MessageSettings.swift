@@ -5,6 +5,8 @@ package enum InternodeCompression: String, Sendable, CaseIterable {
     case all
     /// Connections to other datacenters.
     case dc
+    /// Connections to other racks, which in a cloud are zones with a charge for traffic between them.
+    case rack
     case none
 }
 
@@ -30,6 +32,7 @@ package struct LaneLimits: Sendable {
 /// The settings of internode messaging.
 package struct MessageSettings: Sendable {
     package var compression: InternodeCompression = .dc
+    package var delays = AddedDelays()
     /// The newest format version that this node announces.
     package var formats: FormatVersion = .newest
     /// The timeout for connecting, and again for the handshake response (`internode_tcp_connect_timeout`).
@@ -85,7 +88,7 @@ extension Verb {
             .ringReady, .metricHistory, .examine,
             .backupProgress, .viewStatus, .changeStatus, .memberClaim, .truncationDeadline:
             .control
-        case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
+        case .probe, .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
             .paxosPropose, .paxosCommit, .paxosPrepareWrite, .paxosRecordGroup, .intentFence, .paxosHoldingRead,
             .batchStore, .batchRemove,
             .checkedMutation, .checkedForwardedMutation,

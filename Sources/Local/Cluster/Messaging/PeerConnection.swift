@@ -27,6 +27,8 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
     /// The number of bytes already handled in the first buffered frame, if reading paused inside it.
     private var handledOffset = 0
     private var timer: (any LoopTimer)?
+    /// Exists from the first frame that is delayed.
+    private(set) var delayLine: DelayLine?
     /// The run of the peer's process, if the connection was admitted as that of a member.
     private(set) var memberRun: UInt64?
     /// Whether the peer may be a copy of a member, whose epochs say nothing about this cluster.
@@ -70,10 +72,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         }
         guard phase == .open else { return phase == .ended ? bytes.count : used }
         shard.beginReading()
-        if isOutbound, let link {
-            link.unansweredSinceNanoseconds = 0
-            shard.noteActivity(link.peer)
-        }
+        if isOutbound { link?.unansweredSinceNanoseconds = 0 }
         while phase == .open, !isPaused {
             switch frames.next(UnsafeRawBufferPointer(rebasing: bytes[used...])) {
             case .needMore: return used
@@ -93,6 +92,14 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         return phase == .ended ? bytes.count : used
     }
 
+    @inline(never)
+    func send(_ frames: borrowing ByteWriter, after delay: Duration) {
+        guard let connection else { return }
+        delayLine = delayLine ?? DelayLine(connection, on: shard.loop, shard.context.host.time)
+        delayLine?.send(frames.array(), after: delay)
+        if delay == .zero, delayLine?.isEmpty == true { delayLine = nil }
+    }
+
     func receiveCompleted() {
         shard.endReading()
     }
@@ -104,6 +111,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
 
     func closed(_ error: NetworkError?) {
         timer?.cancel()
+        delayLine.take()?.discard()
         if case .insecure(let fault) = error, let address = connection?.remoteAddress {
             shard.context.callbacks.event(.insecure(address, fault))
         }

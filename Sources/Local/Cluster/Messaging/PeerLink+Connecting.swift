@@ -37,11 +37,10 @@ extension PeerLink {
         if role == .addressed { peer = welcome.node }
         wire = connection
         unansweredSinceNanoseconds = 0
-        shard.noteActivity(peer)
         state = .open
         openedAtNanoseconds = shard.now
         traffic.counts.connections &+= 1
-        shard.decideCompression(self)
+        shard.configure(self)
         shard.context.callbacks.event(.opened(peer, lane))
         release()
     }
@@ -111,15 +110,13 @@ extension PeerLink {
     func requestExpired(at now: UInt64) {
         guard role == .outgoing, state == .open, unansweredSinceNanoseconds != 0 else { return }
         let silence: UInt64 = now &- unansweredSinceNanoseconds
-        if silence >= PeerLink.silenceThresholdNanoseconds { shard.noteSilence(of: peer) }
+        if silence >= HealthEstimate.ceilingNanoseconds { shard.noteSilence(of: peer, isUnreachable: false) }
         guard silence >= (lane == .bulk ? PeerLink.bulkSilenceLimitNanoseconds : PeerLink.silenceLimitNanoseconds)
         else { return }
         close(.unreachable(peer))
     }
 
-    /// How long a peer may be silent, in nanoseconds. After the first limit it is tried last, and after the second its
-    /// connection is closed. The third replaces the second on the bulk lane, whose requests take longer.
-    private static let silenceThresholdNanoseconds: UInt64 = 1_000_000_000
+    /// How long a peer may be silent before its connection is closed. Requests on the bulk lane take longer.
     private static let silenceLimitNanoseconds: UInt64 = 3_000_000_000
     private static let bulkSilenceLimitNanoseconds: UInt64 = 30_000_000_000
 
@@ -133,7 +130,7 @@ extension PeerLink {
         let half: UInt64 = doubled / 2
         let jitter: UInt64 = shard.context.host.entropy.next() % (half + 1)
         retryAtNanoseconds = shard.now &+ half &+ jitter
-        if role == .outgoing, lane == .data { shard.noteSilence(of: peer) }
+        if role == .outgoing, lane == .data { shard.noteSilence(of: peer, isUnreachable: true) }
     }
 }
 

@@ -64,6 +64,15 @@ public final class PeerLink: @unchecked Sendable {
     var openedAtNanoseconds: UInt64 = 0
     /// The send time of the first request since data last arrived from the peer, or 0 if there is none.
     var unansweredSinceNanoseconds: UInt64 = 0
+    /// See `AddedDelays`.
+    var delay: Duration?
+    var times = ResponseTimes()
+    /// When this loop may next ask for a probe of the peer.
+    var nextProbeNanoseconds: UInt64 = 0
+    /// On the data lane, the peer's health as of the last `ShardMessages.refreshConditions`.
+    package internal(set) var condition = PeerCondition()
+    /// On the data lane, the size of the writes whose clients have their responses and that the peer has not acknowledged.
+    package var backlogByteCount = 0
 
     init(
         _ shard: ShardMessages, _ role: Role, peer: NodeID, lane: Lane, address: SocketAddress?, index: Int32,
@@ -96,16 +105,24 @@ public final class PeerLink: @unchecked Sendable {
         guard outcome == .ready else { return outcome }
         let now: UInt64 = shard.now
         let deadline: UInt64 = now &+ UInt64(timeoutMilliseconds) &* 1_000_000
-        let id: UInt64 = shard.requests.add(receiver, tag: tag, link: index, now: now, deadline: deadline)
+        let kind: RequestClass = lane == .data ? verb.requestClass : .untimed
+        let id: UInt64 = shard.requests.add(receiver, tag: tag, link: index, kind: kind, now: now, deadline: deadline)
         guard id != 0 else {
             traffic.counts.overloadedOutgoing &+= 1
             return .overloaded
         }
         shard.scheduleExpiry(deadline)
+        if kind != .untimed || verb.isRoutedByHealth { shard.noteTimedRequest(verb) }
         if unansweredSinceNanoseconds == 0 { unansweredSinceNanoseconds = now }
         start(verb.rawValue, 0, id, timeoutMilliseconds, deadline, placement: placement)
         return .ready
     }
+
+    /// Keeps the request that has just begun out of the peer's health, because the peer waits for third nodes.
+    package func leaveUntimed() { shard.requests.leaveLatestUntimed(of: index) }
+
+    /// The number of requests that await their responses.
+    package var outstandingCount: Int { shard.requests.count(of: index) }
 
     /// Reserves a slot for an additional response, to a request that the peer derives from the current message. The
     /// message must carry the returned ID, and the response arrives over this link (`ReplyAddress.forRequest`). Returns 0
@@ -337,7 +354,11 @@ public final class PeerLink: @unchecked Sendable {
         if frameStart >= 0 { endFrame() }
         // The connection, and with it this link, may close during the call.
         swap(&output, &shard.sending)
-        connection.send(&shard.sending)
+        if delay == nil, wire.delayLine == nil {
+            connection.send(&shard.sending)
+        } else {
+            wire.send(shard.sending, after: delay ?? .zero)
+        }
         shard.sending.removeAll(keepingAtMost: MessageSettings.retainedBufferByteCount)
         return self.wire === wire ? connection.unsentByteCount : nil
     }

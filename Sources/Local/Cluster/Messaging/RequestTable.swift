@@ -19,6 +19,8 @@ package final class RequestTable {
         package let receiver: any ReplyReceiver
         package let tag: UInt64
         package let link: Int32
+        let kind: RequestClass
+        let sentNanoseconds: UInt64
     }
 
     private struct Slot {
@@ -35,6 +37,7 @@ package final class RequestTable {
         /// The neighbors among the requests of the same link.
         var nextOfLink: Int32 = -1
         var previousOfLink: Int32 = -1
+        var kind: RequestClass = .untimed
     }
 
     /// The requests of one link, the latest first.
@@ -88,7 +91,8 @@ package final class RequestTable {
 
     /// Allocates a slot for a request. Returns its ID, or 0 if a limit is reached.
     package func add(
-        _ receiver: any ReplyReceiver, tag: UInt64, link: Int32, now: UInt64, deadline: UInt64
+        _ receiver: any ReplyReceiver, tag: UInt64, link: Int32, kind: RequestClass = .untimed, now: UInt64,
+        deadline: UInt64
     ) -> UInt64 {
         if UInt(bitPattern: Int(link)) >= UInt(links.count) { growLinks(for: link) }
         guard count < limit, Int(links[Int(link)].count) < limitPerLink else { return 0 }
@@ -100,6 +104,7 @@ package final class RequestTable {
         let slotNumber = Int(index)
         slots[slotNumber].receiver = receiver
         slots[slotNumber].tag = tag
+        slots[slotNumber].kind = kind
         slots[slotNumber].sentNanoseconds = now
         slots[slotNumber].deadlineTick = max(RequestTable.tick(of: deadline), tick)
         addToBucket(index)
@@ -179,6 +184,19 @@ package final class RequestTable {
         }
     }
 
+    func leaveLatestUntimed(of link: Int32) { slots[Int(links[Int(link)].first)].kind = .untimed }
+
+    /// Visits every outstanding request whose response time counts for its peer's health.
+    func forEachTimed(_ visit: (_ link: Int32, RequestClass, _ sent: UInt64) -> Void) {
+        for link in links.indices {
+            var index = Int(links[link].first)
+            while index >= 0 {
+                if slots[index].kind != .untimed { visit(Int32(link), slots[index].kind, slots[index].sentNanoseconds) }
+                index = Int(slots[index].nextOfLink)
+            }
+        }
+    }
+
     private func slotIndex(of id: UInt64) -> Int? {
         let slotNumber = Int(id & 0xFF_FFFF)
         guard slotNumber < slotCount, slots[slotNumber].generation == UInt32(truncatingIfNeeded: id >> 32),
@@ -225,7 +243,9 @@ package final class RequestTable {
         slots[slotNumber].next = firstFree
         firstFree = index
         count &-= 1
-        return Removed(receiver: receiver, tag: slots[slotNumber].tag, link: link)
+        return Removed(
+            receiver: receiver, tag: slots[slotNumber].tag, link: link, kind: slots[slotNumber].kind,
+            sentNanoseconds: slots[slotNumber].sentNanoseconds)
     }
 
     private func addToBucket(_ index: Int32) {

@@ -94,6 +94,9 @@ extension ShardMessages {
             counter.counts.lateResponses &+= 1
             return
         }
+        if removed.kind != .untimed, let link = links[requestLink] {
+            noteAnswer(to: removed, over: link, isRefusal: header.isFailure)
+        }
         guard let payload = header.isTraced ? extractTraceEvents(of: body, for: removed.receiver) : body else {
             counter.counts.failedRequests &+= 1
             let failure = MessageFailure.malformed(node, "The trace events are corrupt")
@@ -200,6 +203,8 @@ extension ShardMessages {
 
     /// Runs the asynchronous handler of a request on loop 0.
     private func handleAsynchronously(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress) {
+        // A probe must measure this loop, as a read would.
+        if replyAddress.verbNumber == Verb.probe.rawValue { return reply(replyAddress, RawSpan()) }
         guard let verb = Verb(rawValue: replyAddress.verbNumber), let handler = context.handler(of: verb) else {
             return failUnhandled(replyAddress)
         }

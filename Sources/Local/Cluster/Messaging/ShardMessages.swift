@@ -38,10 +38,14 @@ public final class ShardMessages: @unchecked Sendable {
     /// Whether `formats` is at least `checkedWrites`. Hot: once per write.
     public internal(set) var checksWrites: Bool
     private var epochReports = EpochReportLimiter()
-    var silentPeers = SilentPeers()
+    var sampling = HealthSampling()
+    var delays: AddedDelays {
+        didSet { for case let link? in links.byIndex { configure(link) } }
+    }
 
     init(_ context: MessageContext, on loop: any Loop) {
         self.context = context
+        self.delays = context.settings.delays
         self.loop = loop
         self.loopIndex = loop.index
         self.checksWrites = context.identity.written >= .checkedWrites
@@ -68,6 +72,7 @@ public final class ShardMessages: @unchecked Sendable {
             created.append(link)
         }
         links.assign(created, to: node)
+        sampling.refreshNanoseconds = 0
         return created[Int(lane.rawValue)]
     }
 
@@ -86,7 +91,7 @@ public final class ShardMessages: @unchecked Sendable {
         link.wire = connection
         link.state = .open
         link.openedAtNanoseconds = now
-        decideCompression(link)
+        configure(link)
         if let location = directory.locations[hello.sender], location.address != hello.address {
             context.callbacks.addressSeen(hello.sender, hello.address)
         }
@@ -104,13 +109,25 @@ public final class ShardMessages: @unchecked Sendable {
 
     func remove(_ link: PeerLink) { links.remove(link) }
 
-    func decideCompression(_ link: PeerLink) {
+    /// Sets what depends on the location of a link's peer.
+    func configure(_ link: PeerLink) {
         let location: PeerDirectory.Location? = directory.locations[link.peer]
+        let isRemote: Bool = location.map { $0.datacenter != context.identity.datacenter } ?? false
+        let delay: Duration = delays.toAll + (isRemote ? delays.toOtherDatacenters : .zero)
+        link.delay = delay > .zero ? delay : nil
         switch context.settings.compression {
         case .all: link.compresses = true
         case .none: link.compresses = false
-        case .dc: link.compresses = location.map { $0.datacenter != context.identity.datacenter } ?? false
+        case .dc: link.compresses = isRemote
+        case .rack: link.compresses = location != nil && !isInLocalRack(link.peer)
         }
+    }
+
+    package func isInLocalRack(_ node: NodeID) -> Bool {
+        guard let own = directory.locations[context.identity.node], let other = directory.locations[node] else {
+            return false
+        }
+        return own.datacenter == other.datacenter && own.rack == other.rack
     }
 
     func resetBackoff(of node: NodeID) {
@@ -122,7 +139,7 @@ public final class ShardMessages: @unchecked Sendable {
         self.directory = directory
         for link in links.byIndex {
             guard let link else { continue }
-            decideCompression(link)
+            configure(link)
             guard link.role == .outgoing else { continue }
             let address: SocketAddress? = directory.locations[link.peer]?.address
             guard address != link.address else { continue }
@@ -142,7 +159,7 @@ public final class ShardMessages: @unchecked Sendable {
     func stop() {
         isStopped = true
         deadlineTimer.cancel()
-        silentPeers.probeTimer?.cancel()
+        sampling.timer?.cancel()
         for link in links.byIndex { link?.close(.closed) }
         for connection in links.accepted.values { connection.close() }
         links.removeAll()
@@ -274,6 +291,7 @@ public final class ShardMessages: @unchecked Sendable {
         while let removed = requests.removeExpired(now: turn.nanoseconds) {
             guard let link = links.byIndex[Int(removed.link)] else { continue }
             link.traffic.counts.timedOutRequests &+= 1
+            link.times.addWait(removed.kind, for: waitNanoseconds(since: removed.sentNanoseconds))
             link.requestExpired(at: turn.nanoseconds)
             removed.receiver.failed(removed.tag, from: link.peer, .timedOut(link.peer))
         }

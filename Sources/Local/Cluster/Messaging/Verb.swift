@@ -13,6 +13,8 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case hears = 7
     /// Presents the history of the sender's data directory.
     case memberClaim = 8
+    /// Measures the response time of a peer that gets no reads. An earlier release refuses it, which serves as well.
+    case probe = 9
 
     // Consensus on the cluster metadata.
     case metadataFetch = 16

@@ -110,6 +110,8 @@ extension ClusterMetadata {
             }
         }
         for change in changes where before.formats < .rangeStates { retainHandedOver(by: change, in: before) }
+        // The quorum rule is part of the placement.
+        if before.formats < .jointQuorums, next >= .jointQuorums, !changes.isEmpty { fenceReplicas() }
     }
 }
 

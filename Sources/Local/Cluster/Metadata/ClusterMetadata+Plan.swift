@@ -51,6 +51,14 @@ extension ClusterMetadata {
     ///
     /// A node keeps what it has fetched of the ranges that it gains in both versions. It has missed the writes to its
     /// other ranges, of which it may have rows from a still earlier version.
+    ///
+    /// It also starts again where the range's other new replicas change, because its fetch may be older than a write that
+    /// it has missed. It may go on only if it was the one new replica, and further exchanges are merely added
+    /// (Tests/Models/quorums.pml). For example:
+    ///
+    /// 1. The plan exchanges A, B, C for A, D, E. D fetches from C, and E from B.
+    /// 2. A, C and E acknowledge a write. They include a quorum of the old and of the new replicas.
+    /// 3. The join of E is aborted, so the new replicas are A, B, D. Only A has the write, unless D fetches again.
     mutating func revisePlan(since before: ClusterMetadata) {
         guard let change = changes.first(where: \.isPlanned) else { return }
         let next: UInt64 = epoch &+ 1
@@ -63,19 +71,38 @@ extension ClusterMetadata {
         for (strategy, keyspaces) in keyspacesByStrategy {
             let names: [String] = keyspacesWithData(among: keyspaces)
             if names.isEmpty { continue }
-            let known: [NodeID: TokenRanges] = ClusterMetadata.gains(in: old.moves(of: former.id, strategy))
-            for (node, ranges) in ClusterMetadata.gains(in: new.moves(of: change.id, strategy)) {
-                let added: TokenRanges = ranges.subtracting(known[node] ?? TokenRanges.none)
+            let earlier: [RangeMove] = old.moves(of: former.id, strategy)
+            let later: [RangeMove] = new.moves(of: change.id, strategy)
+            let known: [NodeID: TokenRanges] = ClusterMetadata.gains(in: earlier)
+            let regrouped: TokenRanges = formats < .jointQuorums ? .none : ClusterMetadata.regrouped(earlier, as: later)
+            for (node, ranges) in ClusterMetadata.gains(in: later) {
+                let added: TokenRanges = ranges.subtracting((known[node] ?? TokenRanges.none).subtracting(regrouped))
                 for name in names { handovers[name, node].update(added) { $0.gain(at: next, hasSource: false) } }
             }
         }
     }
 
-    private static func gains(in moves: [RangeMove]) -> [NodeID: TokenRanges] {
-        var gains: [NodeID: [RingRange]] = [:]
-        for move in moves {
-            for node in move.gainers { gains[node, default: []].append(move.range) }
+    /// Returns the ranges in which the later moves undo an exchange, or add one to several.
+    private static func regrouped(_ earlier: [RangeMove], as later: [RangeMove]) -> TokenRanges {
+        let several = TokenRanges(earlier.filter { $0.gainers.count > 1 }.map(\.range))
+        return exchanged(by: earlier, notBy: later).union(exchanged(by: later, notBy: earlier).intersection(several))
+    }
+
+    /// Returns the ranges that a node gains or loses by some moves, but not by others.
+    private static func exchanged(by moves: [RangeMove], notBy others: [RangeMove]) -> TokenRanges {
+        let common: [NodeID: TokenRanges] = ranges(in: others) { $0.gainers + $0.losers }
+        return ranges(in: moves) { $0.gainers + $0.losers }.reduce(TokenRanges.none) { found, entry in
+            found.union(entry.value.subtracting(common[entry.key] ?? TokenRanges.none))
         }
-        return gains.mapValues { TokenRanges($0) }
+    }
+
+    private static func gains(in moves: [RangeMove]) -> [NodeID: TokenRanges] { ranges(in: moves, of: \.gainers) }
+
+    private static func ranges(in moves: [RangeMove], of nodes: (RangeMove) -> [NodeID]) -> [NodeID: TokenRanges] {
+        var ranges: [NodeID: [RingRange]] = [:]
+        for move in moves {
+            for node in nodes(move) { ranges[node, default: []].append(move.range) }
+        }
+        return ranges.mapValues { TokenRanges($0) }
     }
 }

@@ -88,6 +88,14 @@ extension ClusterMetadata {
     /// The distinct replication strategies of the non-local keyspaces, ordered by keyspace name.
     package var strategies: [ReplicationStrategy] { keyspacesByStrategy.map(\.strategy) }
 
+    /// The strategies under which two changes must not move the same range. The default strategy of the expendable keyspaces
+    /// ignores racks, so it would make nearly all nodes neighbors.
+    private var guardedStrategies: [ReplicationStrategy] {
+        keyspacesByStrategy.filter {
+            formats < .jointQuorums || !ClusterMetadata.expendableKeyspaces.isSuperset(of: $0.keyspaces)
+        }.map(\.strategy)
+    }
+
     /// Keyspaces whose data may be lost. Ring changes do not wait for them.
     package static let expendableKeyspaces: Set<String> = ["system_traces", "system_distributed"]
 
@@ -159,7 +167,7 @@ extension ClusterMetadata {
         started.stepEpoch = epoch &+ 1
         after.set(started)
         if change.isPlanned { after.revisePlan(since: self) }
-        if let conflict = Topology(after, local: .none).conflict(of: change.id, after.strategies) {
+        if let conflict = Topology(after, local: .none).conflict(of: change.id, after.guardedStrategies) {
             let other: RingChange? = self.change(conflict)
             throw .busy(other?.kind ?? .join, other?.node ?? change.node)
         }

@@ -39,6 +39,8 @@ package struct ClusterMetadata: Hashable, Sendable {
 
     /// The maximum number of concurrent ring changes. They must not overlap.
     package static let maximumChangeCount = 4
+    /// The limit if all changes are replacements within their racks. Each needs one bit of a 64-bit mask.
+    package static let maximumReplacementCount = 60
 
     /// A decoding limit far beyond any real cluster, so that a corrupt count cannot cause a huge allocation.
     package static let maximumMemberCount = 100_000

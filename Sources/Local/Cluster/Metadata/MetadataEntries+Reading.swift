@@ -96,7 +96,7 @@ extension MetadataEntries {
             if let target = change.target { return metadata.isChangingReplication(of: target.keyspace) }
             return known.contains(change.node) && (change.replaced.map(known.contains) ?? true)
         }
-        guard metadata.leadingChanges.count <= ClusterMetadata.maximumChangeCount, changesMatchMembers else {
+        guard metadata.leadingChanges.count <= ClusterMetadata.maximumReplacementCount, changesMatchMembers else {
             throw .invalid(offset: 0, what: "ring changes that do not match the members")
         }
     }

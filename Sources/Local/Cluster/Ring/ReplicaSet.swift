@@ -10,8 +10,12 @@ public final class ReplicaSet: Sendable {
     /// The replicas that own the range, in ring order. The first is the primary replica.
     public let natural: [NodeID]
     /// The future owners of the range during a ring change, or its former owners after the handover. They receive every
-    /// write, and writes wait for them in addition to the consistency level. They serve reads only if `isHandedOver`.
+    /// write, and serve reads only if `isHandedOver`.
     public let pending: [NodeID]
+    /// The natural replicas that a ring change does not exchange for the pending ones. A consistency level has to be met
+    /// by the natural replicas, and by these together with the pending ones. If nil, each pending replica instead raises
+    /// the number of responses by one, which is stricter.
+    package let staying: [NodeID]?
     /// Whether the pending replicas are the former owners. Reads of more than one replica then wait for them too, so
     /// that a value that was read before stays visible even if its write was never acknowledged.
     public let isHandedOver: Bool
@@ -54,8 +58,10 @@ public final class ReplicaSet: Sendable {
     package init(
         natural: [NodeID], pending: [NodeID], datacenters: [String], localDatacenter: String,
         strategy: ReplicationStrategy = .everywhere, isHandedOver: Bool = false, keyspace: String? = nil,
-        transition: Transition? = nil, omitsDead: Bool = false
+        transition: Transition? = nil, omitsDead: Bool = false, staying: [NodeID]? = nil
     ) {
+        require(staying?.allSatisfy(natural.contains) ?? true, "the staying replicas are natural ones")
+        self.staying = staying
         self.omitsDead = omitsDead
         self.keyspace = keyspace
         self.transition = transition
@@ -74,7 +80,7 @@ public final class ReplicaSet: Sendable {
         self.counts = counts
         self.countIndexes = indexes
         self.isLocal = datacenters.map { $0 == localDatacenter }
-        self.fingerprint = ReplicaSet.fingerprint([natural, pending] + (transition.map { [$0.replicas] } ?? []))
+        self.fingerprint = ReplicaSet.fingerprint([natural, pending, transition?.replicas, staying].compactMap(\.self))
         self.local =
             counts.first { $0.datacenter == localDatacenter }
             ?? ReplicaCount(datacenter: localDatacenter, natural: 0, pending: 0)

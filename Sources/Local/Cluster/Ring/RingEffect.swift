@@ -65,10 +65,44 @@ struct PendingRings {
         return masks
     }
 
-    /// Returns the mask of the changes that have handed a token over.
-    func handedOver(_ token: Token) -> UInt64 {
-        effects.indices.reduce(0) { mask, index in
-            effects[index].handedOver.contains(token) ? mask | 1 << UInt64(index) : mask
+    /// The replicas of one token.
+    struct Versions: Equatable {
+        /// Before all changes, after each that moves the token, and after all of them.
+        var written: [[Int]]
+        /// After the changes that have handed the token over.
+        var current: [Int]
+        var isHandedOver = false
+    }
+
+    /// - Parameter areRenamings: whether each change only puts a node in the place of another. One walk of the ring is then
+    ///   enough, however many nodes of a rack are being replaced.
+    mutating func versions(of token: Token, _ rule: PlacementRule, areRenamings: Bool) -> Versions {
+        let before: [Int] = ring(0).replicas(of: token, rule)
+        var found = Versions(written: [before], current: before)
+        var handedOver: UInt64 = 0
+        for index in effects.indices where !areRenamings || before.contains(effects[index].replaced ?? -1) {
+            let after: [Int] = replicas(1 << UInt64(index))
+            // A change hands a range over for all strategies, although it may move it only under some.
+            if after == before { continue }
+            found.written.append(after)
+            if effects[index].handedOver.contains(token) { handedOver |= 1 << UInt64(index) }
+        }
+        if effects.count > 1, case let last = replicas(all), last != found.written.last { found.written.append(last) }
+        if handedOver != 0 { (found.current, found.isHandedOver) = (replicas(handedOver), true) }
+        expensively {
+            if areRenamings, effects.count <= 5 {
+                require(
+                    found == versions(of: token, rule, areRenamings: false), "renaming equals a walk of the new ring")
+            }
+        }
+        return found
+
+        func replicas(_ mask: UInt64) -> [Int] {
+            guard areRenamings else { return ring(mask).replicas(of: token, rule) }
+            return before.map { node in
+                effects.indices.first { mask >> UInt64($0) & 1 != 0 && effects[$0].replaced == node }
+                    .map { effects[$0].targets[0].node } ?? node
+            }
         }
     }
 

@@ -25,6 +25,8 @@ package final class Topology: Sendable {
     private let dead: [Int]
     /// The effective replication of each keyspace. It lags behind the schema while data is streamed to new replicas.
     private let replications: [String: [String: String]]
+    /// The cluster's format version, which selects the quorum rule for ring changes.
+    private let formats: FormatVersion
     private let placements: Mutex<[PlacementKey: Placement]> = Mutex([:])
 
     private struct PlacementKey: Hashable {
@@ -36,14 +38,15 @@ package final class Topology: Sendable {
     package convenience init(_ metadata: ClusterMetadata, local: NodeID) {
         self.init(
             members: metadata.members, changes: metadata.changes, epoch: metadata.placementEpoch,
-            replications: metadata.effectiveReplications, local: local)
+            replications: metadata.effectiveReplications, formats: metadata.formats, local: local)
     }
 
     /// - Parameter changes: a member that is joining or leaving without a change is treated as if it had one.
     package init(
         members: [Member], changes: [RingChange] = [], epoch: UInt64 = 0,
-        replications: [String: [String: String]] = [:], local: NodeID
+        replications: [String: [String: String]] = [:], formats: FormatVersion = .newest, local: NodeID
     ) {
+        self.formats = formats
         self.replications = replications
         let sorted: [Member] = members.sorted { $0.id < $1.id }
         var indexes: [NodeID: Int] = [:]
@@ -120,11 +123,11 @@ package final class Topology: Sendable {
     private func placement(_ key: PlacementKey) -> Placement {
         if let known = placements.withLock({ $0[key] }) { return known }
         let change: RingChange? = changes.first { $0.target != nil && $0.target?.keyspace == key.keyspace }
-        let computed: Placement = change.flatMap { makeTransition(key, $0) } ?? makePlacement(key)
-        return placements.withLock { placements in
-            // The first result wins, so that all callers share the same replica set objects.
-            if let known = placements[key] { return known }
-            placements[key] = computed
+        return pendingRings.withLock { projectedRings in
+            // All shards ask at the same moment, and must share the same replica set objects.
+            if let known = placements.withLock({ $0[key] }) { return known }
+            let computed: Placement = change.flatMap { makeTransition(key, $0) } ?? makePlacement(key, &projectedRings)
+            placements.withLock { $0[key] = computed }
             return computed
         }
     }
@@ -160,35 +163,40 @@ package final class Topology: Sendable {
         return Placement(strategy: key.strategy, ends: ends, sets: sets)
     }
 
-    private func makePlacement(_ key: PlacementKey) -> Placement {
-        let strategy: ReplicationStrategy = key.strategy
-        let rule: PlacementRule = rule(for: strategy)
+    private func makePlacement(_ key: PlacementKey, _ projectedRings: inout PendingRings) -> Placement {
+        let rule: PlacementRule = rule(for: key.strategy)
+        let areRenamings: Bool = projectedRings.effects.allSatisfy(isRenaming)
+        let rings: [TokenRing] = (areRenamings ? [0] : projectedRings.writeMasks).map { projectedRings.ring($0) }
+        let ends: [Token] = Topology.ends(rings, projectedRings.effects.map(\.handedOver))
         var known: [PlacedNodes: ReplicaSet] = [:]
-        return pendingRings.withLock { projectedRings in
-            let writeRings: [TokenRing] = projectedRings.writeMasks.map { projectedRings.ring($0) }
-            let ends: [Token] = Topology.ends(writeRings, projectedRings.effects.map(\.handedOver))
-            let sets: [ReplicaSet] = ends.map { end in
-                let token: Token = Topology.last(through: end)
-                let mask: UInt64 = projectedRings.handedOver(token)
-                let owners: [Int] = projectedRings.ring(mask).replicas(of: token, rule)
-                let natural: [Int] = dead.isEmpty ? owners : owners.filter { !dead.contains($0) }
-                var pending: [Int] = []
-                for ring in writeRings {
-                    for node in ring.replicas(of: token, rule)
-                    where !natural.contains(node) && !pending.contains(node) && !dead.contains(node) {
-                        pending.append(node)
-                    }
-                }
-                let nodes = PlacedNodes(
-                    natural: natural, pending: pending, isHandedOver: mask != 0 && !pending.isEmpty,
-                    omitsDead: !dead.isEmpty
-                        && projectedRings.ring(0).replicas(of: token, rule).contains(where: dead.contains))
-                let set: ReplicaSet = known[nodes] ?? makeSet(nodes, strategy, key.keyspace)
-                known[nodes] = set
-                return set
-            }
-            return Placement(strategy: strategy, ends: ends, sets: sets)
+        let sets: [ReplicaSet] = ends.map { end in
+            let token: Token = Topology.last(through: end)
+            let nodes: PlacedNodes = place(projectedRings.versions(of: token, rule, areRenamings: areRenamings))
+            let set: ReplicaSet = known[nodes] ?? makeSet(nodes, key.strategy, key.keyspace)
+            known[nodes] = set
+            return set
         }
+        return Placement(strategy: key.strategy, ends: ends, sets: sets)
+    }
+
+    private func place(_ found: PendingRings.Versions) -> PlacedNodes {
+        let versions: [[Int]] = found.written
+        if versions.count == 1, dead.isEmpty {
+            return PlacedNodes(natural: versions[0], pending: [], isHandedOver: false)
+        }
+        let natural: [Int] = found.current.filter { !dead.contains($0) }
+        var pending: [Int] = []
+        for node in versions.joined() where !natural.contains(node) && !pending.contains(node) && !dead.contains(node) {
+            pending.append(node)
+        }
+        var nodes = PlacedNodes(
+            natural: natural, pending: pending, isHandedOver: found.isHandedOver && !pending.isEmpty,
+            omitsDead: versions[0].contains(where: dead.contains))
+        guard formats >= .jointQuorums, !pending.isEmpty else { return nodes }
+        // Only the ranges of expendable keyspaces can be moved by several changes at once.
+        let others: Set<Set<Int>> = Set(versions.map { Set($0).subtracting(dead) }.filter { !$0.isSubset(of: natural) })
+        if others.count == 1, let other = others.first { nodes.staying = natural.filter(other.contains) }
+        return nodes
     }
 
     /// Returns the end tokens of the ranges within which all tokens have the same placement.
@@ -222,6 +230,7 @@ package final class Topology: Sendable {
         let isHandedOver: Bool
         var transition: ReplicaSet.Transition?
         var omitsDead = false
+        var staying: [Int]?
     }
 
     private func makeSet(_ nodes: PlacedNodes, _ strategy: ReplicationStrategy, _ keyspace: String?) -> ReplicaSet {
@@ -229,7 +238,8 @@ package final class Topology: Sendable {
             natural: nodes.natural.map { members[$0].id }, pending: nodes.pending.map { members[$0].id },
             datacenters: (nodes.natural + nodes.pending).map { members[$0].datacenter },
             localDatacenter: localDatacenter, strategy: strategy, isHandedOver: nodes.isHandedOver,
-            keyspace: keyspace, transition: nodes.transition, omitsDead: nodes.omitsDead)
+            keyspace: keyspace, transition: nodes.transition, omitsDead: nodes.omitsDead,
+            staying: nodes.staying?.map { members[$0].id })
     }
 
     // MARK: Effects of a change
@@ -285,6 +295,7 @@ package final class Topology: Sendable {
     /// Returns another change that conflicts with this one, or nil if there is none.
     ///
     /// Checks the ring for every subset of the changes. The replicas of a token must not depend on two changes.
+    /// Replacements within a rack only rename a node, so that it is enough to check each by itself.
     package func conflict(of change: UUID, _ strategies: [ReplicationStrategy]) -> UUID? {
         pendingRings.withLock { projectedRings in
             guard let own = projectedRings.effects.firstIndex(where: { $0.changes.contains(change) }) else {
@@ -292,8 +303,15 @@ package final class Topology: Sendable {
             }
             let others: [Int] = projectedRings.effects.indices.filter { $0 != own }
             guard let first = others.first else { return nil }
-            guard projectedRings.effects.count <= ClusterMetadata.maximumChangeCount else {
+            let areRenamings: Bool = formats >= .jointQuorums && projectedRings.effects.allSatisfy(isRenaming)
+            let limit: Int = areRenamings ? ClusterMetadata.maximumReplacementCount : ClusterMetadata.maximumChangeCount
+            guard projectedRings.effects.count <= limit else {
                 return projectedRings.effects[first].changes.first ?? change
+            }
+            if areRenamings {
+                let replaced: [Int?] = projectedRings.effects.map(\.replaced)
+                return sharingRange(with: own, among: others, replaced, strategies)
+                    .flatMap { projectedRings.effects[$0].changes.first }
             }
             let rings: [TokenRing] = (0...projectedRings.all).map { projectedRings.ring($0) }
             let ends: [Token] = Topology.ends(rings, [])
@@ -308,6 +326,28 @@ package final class Topology: Sendable {
             }
             return nil
         }
+    }
+
+    private func isRenaming(_ effect: RingEffect) -> Bool {
+        guard let old = effect.replaced.map({ members[$0] }), let target = effect.targets.first else { return false }
+        let new: Member = members[target.node]
+        return old.datacenter == new.datacenter && old.rack == new.rack && Set(old.tokens) == Set(target.tokens)
+    }
+
+    /// Returns one of the other replacements whose dead node has a range in common with that of `own`.
+    ///
+    /// - Parameter replaced: the dead node of each replacement.
+    private func sharingRange(
+        with own: Int, among others: [Int], _ replaced: [Int?], _ strategies: [ReplicationStrategy]
+    ) -> Int? {
+        for rule in strategies.map(rule(for:)) {
+            for end in Topology.ends([ring], []) {
+                let replicas: [Int?] = ring.replicas(of: Topology.last(through: end), rule)
+                guard replicas.contains(replaced[own]) else { continue }
+                if let other = others.first(where: { replicas.contains(replaced[$0]) }) { return other }
+            }
+        }
+        return nil
     }
 
     /// - Parameter sets: the replicas of a token, indexed by the mask of applied changes.

@@ -72,6 +72,11 @@ public final class CommitLog: Sendable {
     /// The maximum size of a mutation.
     public var mutationLimit: Int { segments.options.mutationLimit }
 
+    /// The disk operations that acknowledgments wait for, and those of periodic mode, which nothing waits for.
+    package var activities: (awaited: DiskActivity, periodic: DiskActivity) {
+        (writer.groups.activity, writer.syncActivity)
+    }
+
     /// Whether all mutations are flushed, so that the next start needs no replay.
     package var isFullyFlushed: Bool { segments.withLock { !$0.ledger.isDirty } }
 

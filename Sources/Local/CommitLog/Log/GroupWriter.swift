@@ -39,6 +39,8 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     private let window: Duration?
     private let state = Mutex(State())
     private let isStopped = Atomic(false)
+    /// The write, or the wait for a segment, that clients are waiting for.
+    let activity = DiskActivity()
     private let halted = AsyncSignal()
     private var halt: Halt = .drained
     /// The shards whose `dequeued` records are being written, and the total size of their chunks.
@@ -127,6 +129,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     }
 
     func durableWriteEnded(_ failure: DiskError?) {
+        activity.end()
         bytes.removeAll(keepingAtMost: 1 << 20)
         if let failure {
             segments.abandonActive()
@@ -169,6 +172,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
             // An abandoned segment is sealed, so the reservation fails.
             if let (segment, trustedFrom) = current, let offset = segment.reserve(byteCount) {
                 encode(byteCount, segment, offset, trustedFrom)
+                activity.begin()
                 return segment.file.writeDurably(bytes.unsafeBytes, at: offset, for: self)
             }
             do throws(StorageError) {

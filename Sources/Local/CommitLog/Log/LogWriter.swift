@@ -21,6 +21,8 @@ final class LogWriter: Sendable {
     private let segments: LogSegments
     private let shards: [CommitLogShard]
     let groups: GroupWriter
+    /// The sync of periodic mode.
+    let syncActivity = DiskActivity()
     private let state = Mutex(State())
 
     init(segments: LogSegments, shards: [CommitLogShard]) {
@@ -105,7 +107,9 @@ final class LogWriter: Sendable {
             case .groupWindow(let duration): await pause(duration)
             case .awaitingSegment:
                 segments.work.signal()
+                groups.activity.begin()
                 await segments.readiness.wait()
+                groups.activity.end()
             case .failed(let error):
                 let isFinal: Bool = hasEnded || handleFailure(error)
                 wakeWaiting()
@@ -186,6 +190,8 @@ final class LogWriter: Sendable {
         }
         // Some segments may have become clean while others were being synced.
         for segment in before.toSync where segments.withLock({ $0.syncedFrom <= segment.id }) {
+            syncActivity.begin()
+            defer { syncActivity.end() }
             do throws(DiskError) {
                 try await segment.file.sync()
             } catch .closed {

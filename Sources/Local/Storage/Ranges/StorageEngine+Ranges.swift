@@ -49,9 +49,10 @@ extension StorageEngine {
     /// Records durably that tokens which the node is receiving were fetched, so that a restart does not repeat that.
     package func noteFetched(_ tokens: TokenRanges, of id: UUID, sources: UInt64) async throws(StorageError) {
         try await onEachShard("record fetched ranges") { (shard) throws(StorageError) in
-            // A crash loses the later writes to an unlogged table.
-            guard let table = shard.table(id), table.isLogged else { return }
-            try await ShardRanges(shard).apply(.fetched(sources: sources), to: tokens, of: [table])
+            guard let table = shard.table(id) else { return }
+            // A crash loses the later writes to an unlogged table, so its record serves other receivers but never matches here.
+            try await ShardRanges(shard).apply(
+                .fetched(sources: table.isLogged ? sources : ~sources), to: tokens, of: [table])
         }
     }
 

@@ -81,6 +81,7 @@ public final class BlockCache {
     package var probesToSkip: Int = 0
     /// The disk reads in progress for blocks that were not found here.
     package private(set) var diskReadCount: Int = 0
+    package private(set) var endedDiskReadCount: Int = 0
     /// Called once, when the next disk read begins.
     package var waitBegan: (() -> Void)?
     /// A buffer for the on-disk bytes of blocks that are read on the event loop.
@@ -104,7 +105,10 @@ public final class BlockCache {
         if waitBegan != nil { waitBegan.take()?() }
     }
 
-    package func endDiskRead() { diskReadCount &-= 1 }
+    package func endDiskRead() {
+        diskReadCount &-= 1
+        endedDiskReadCount &+= 1
+    }
 
     /// The cached bytes, including per-entry overhead.
     public var byteCount: Int { small.byteCount + main.byteCount }

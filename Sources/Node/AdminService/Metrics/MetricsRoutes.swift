@@ -207,6 +207,14 @@ final class MetricsRoutes: Sendable {
             let labels = MetricsWriter.Labels(["peer": member.internode.description, "lane": "\(peer.lane)"])
             return (labels, peer)
         }
+        writer.family(
+            "martlet_internode_slow_peer", .gauge,
+            "1 for a peer that this node avoids, because it is far behind the others.")
+        let slow: Set<NodeID> = services.laggards(among: metadata.members).slow
+        for member in metadata.members where member.state != .left && member.id != NodeID(services.local.hostID) {
+            writer.sample(
+                MetricsWriter.Labels(["peer": member.internode.description]), slow.contains(member.id) ? 1 : 0)
+        }
         writer.family("martlet_internode_connections", .gauge, "Open internode connections.")
         for (labels, peer) in traffic { writer.sample(labels, peer.openConnections) }
         writer.family("martlet_internode_pending_bytes", .gauge, "Bytes queued for other nodes.")
@@ -278,6 +286,7 @@ protocol MetricsServices: Sendable {
     var sessions: [any ClientSessions] { get }
     var unprotectedPorts: UnprotectedPorts { get }
     func peerTraffic() async -> [PeerTraffic]
+    func laggards(among members: [Member]) -> Laggards
     func readRepairs() async throws(AdminFailure) -> (attempted: Int, repaired: Int)
     func clientHistory() async -> ClientHistory
 }

@@ -1,5 +1,6 @@
 import AdminProtocol
 import AntiEntropy
+import Cluster
 import Coordination
 import Environment
 import NodeCore
@@ -45,6 +46,9 @@ final class LiveSettings: Sendable {
                 isAdaptive: settings.isAdaptive)
         }
         let views: Effect = { configuration, services in await services.views.configure(configuration.views) }
+        let delays: Effect = { configuration, services in
+            await services.messages.service.setDelays(configuration.addedDelays)
+        }
         let audit: Effect = { configuration, services in try await services.audit.configure(configuration) }
         let others: [Setting: Effect] = [
             .readRequestTimeout: timeouts, .rangeRequestTimeout: timeouts, .writeRequestTimeout: timeouts,
@@ -86,6 +90,7 @@ final class LiveSettings: Sendable {
             },
             .slowQueryLogTimeout: { configuration, services in services.setSlowThreshold(configuration) },
             .streamThroughputOutbound: streams, .interDCStreamThroughputOutbound: streams,
+            .addedInternodeDelay: delays, .addedInterDCDelay: delays,
         ]
         return others.merging(Settings.audit.map { ($0, audit) }) { effect, _ in effect }
             .merging(Settings.guardrails.map { ($0, guardrails) }) { effect, _ in effect }

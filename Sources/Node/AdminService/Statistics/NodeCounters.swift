@@ -7,6 +7,8 @@ import NodeRuntime
 import Query
 
 extension Node.Services {
+    func laggards(among members: [Member]) -> Laggards { messages.service.laggards(among: members) }
+
     /// Returns the internode traffic, excluding the messages that the node sends to itself as a replica.
     func peerTraffic() async -> [PeerTraffic] {
         await messages.service.traffic().filter { $0.node != NodeID(local.hostID) }

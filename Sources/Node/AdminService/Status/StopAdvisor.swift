@@ -83,7 +83,7 @@ final class StopAdvisor: StopAdvising {
                 return StopSafetyCheck.KeyspaceReplicas(keyspace: keyspace.name, placement: placement, counts: counts)
             },
             voters: metadata.voters, datacenter: { topology.member($0)?.datacenter },
-            isUsable: { liveness.acceptsWrites($0) && !silent.contains($0) },
+            isUsable: { liveness.acceptsWrites($0) && !silent.contains($0) && conditions[$0]?[.disk] == nil },
             name: { topology.member($0)?.internode.hostText ?? $0.description },
             isIncomplete: { conditions[$0]?.isIncomplete(keyspace: $1) ?? false }
         ).advice

@@ -98,9 +98,9 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
         guard now < deadline else {
             return finish(.failed(write?.timeout ?? StorageFailure.cqlError(StorageError.overloaded)))
         }
-        if case let writes = batch.executor.coordination.writes, writes.mustWait {
-            return writes.waitForWindow(until: deadline) { [self] in run(batch, until: deadline) }
-        }
+        let gate: WriteGate = batch.executor.coordination.writes.gate(
+            for: write?.level ?? request.parameters.consistency)
+        if gate.mustWait { return gate.wait(until: deadline) { [self] in run(batch, until: deadline) } }
         batch.executor.store.backpressure.waitForAdmission(byteCount: max(1, body.count), until: deadline) {
             [self] hasTurn in
             batch.executor.store.attempt(hasTurn: hasTurn) { run(batch, until: deadline) }

@@ -9,8 +9,15 @@ import NodeRuntime
 
 /// The settings for communication with other nodes.
 extension NodeConfiguration {
+    package var addedDelays: AddedDelays {
+        var delays = AddedDelays()
+        (delays.toAll, delays.toOtherDatacenters) = (self[.addedInternodeDelay], self[.addedInterDCDelay])
+        return delays
+    }
+
     package var messages: MessageSettings {
         var settings = MessageSettings()
+        settings.delays = addedDelays
         settings.compression = InternodeCompression(rawValue: self[.internodeCompression]) ?? .dc
         settings.connectTimeout = self[.internodeTCPConnectTimeout]
         settings.formats = formats

@@ -6,7 +6,8 @@ extension Settings {
         .commitlogDirectory, .seeds, .foundCluster, .upgradeDelay, .nodeName, .bootstrapRollbackDelay, .cloneName,
         .autoBootstrap,
         .replaceAddressFirstBoot,
-        .listenAddress, .storagePort, .broadcastAddress, .internodeCompression, .internodeEncryption,
+        .listenAddress, .storagePort, .broadcastAddress, .internodeCompression, .addedInternodeDelay,
+        .addedInterDCDelay, .internodeEncryption,
         .serverEncryptionOptional, .serverEncryptionCertificate, .serverEncryptionKey,
         .serverEncryptionTrustedCertificates, .serverEncryptionRequireClientAuth,
         .serverEncryptionRequireEndpointVerification, .internodeTCPConnectTimeout, .phiConvictThreshold,
@@ -86,8 +87,14 @@ extension Setting {
         "broadcast_address", default: "",
         meaning: "The address at which other nodes reach this one; empty for listen_address.")
     package static let internodeCompression: SettingKey<String> = .oneOf(
-        "internode_compression", choices: ["all", "dc", "none"], default: "dc",
-        meaning: "Which internode messages are compressed: all, those between datacenters, or none.")
+        "internode_compression", choices: ["all", "dc", "rack", "none"], default: "dc",
+        meaning: "Which internode messages are compressed: all, those between datacenters or racks, or none.")
+    package static let addedInternodeDelay: SettingKey<Duration> = .duration(
+        "added_internode_delay", default: "0ms",
+        meaning: "For experiments: delays all messages to other nodes, as if this node were slow.")
+    package static let addedInterDCDelay: SettingKey<Duration> = .duration(
+        "added_inter_dc_delay", default: "0ms",
+        meaning: "For experiments: delays the messages to other datacenters, as if they were distant.")
     package static let internodeEncryption: SettingKey<String> = .oneOf(
         "server_encryption_options.internode_encryption", choices: ["none", "rack", "dc", "all"], default: "none",
         meaning:

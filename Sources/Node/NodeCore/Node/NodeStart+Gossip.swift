@@ -21,6 +21,7 @@ extension NodeStart {
             guard key == .condition else { return }
             let condition: NodeHealth = NodeHealth(value)
             gossip.liveness.set(node, acceptsWrites: condition[.writes] == nil)
+            service.health.set(node, isStalled: condition[.disk] != nil)
             incomplete.set(node, isIncomplete: condition[.data] != nil)
             if !condition.isServing {
                 clusterLog.warning(

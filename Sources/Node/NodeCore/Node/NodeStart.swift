@@ -208,6 +208,7 @@ struct NodeStart {
             MetadataLagWatch(
                 lag: services.coordination.lag, metadata: membership.metadata, condition: services.condition, host: host
             ).begin(),
+            DiskWatch(services).begin(),
         ].compactMap(\.self)
         shutdownSequence.add(.backgroundTasks) {
             for work in backgroundTasks { work.cancel() }

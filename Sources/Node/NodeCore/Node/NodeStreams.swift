@@ -43,16 +43,17 @@ package struct NodeStreams: RangeReceiver, RangeStorage {
         for table in heldTables { holds.begin(table) }
         defer { for table in heldTables { holds.end(table) } }
         try await waitForTables(of: schema)
-        let parts: [StreamReceiver.Part] = pull.parts.map { part in
+        func resolved(_ part: RangePull.Part) -> StreamReceiver.Part {
             StreamReceiver.Part(
-                tables: part.keyspaces.flatMap { tables(of: $0, schema) }, ranges: part.ranges, sources: part.sources)
+                tables: part.keyspaces.flatMap { tables(of: $0, schema) }, ranges: part.ranges, sources: part.sources,
+                importer: part.importer)
         }
-        try await engine.removeHiddenRows(of: parts.flatMap(\.tables))
-        try await receiver.pull(
-            StreamReceiver.Pull(
-                id: pull.id, title: pull.title, parts: parts, includesPaxos: pull.includesPaxos,
-                isResumable: pull.isResumable),
-            held: held)
+        var streams = StreamReceiver.Pull(
+            id: pull.id, title: pull.title, parts: pull.parts.map(resolved), includesPaxos: pull.includesPaxos,
+            isResumable: pull.isResumable)
+        streams.laterParts = pull.laterParts.map(resolved)
+        try await engine.removeHiddenRows(of: streams.parts.flatMap(\.tables))
+        try await receiver.pull(streams, held: held)
     }
 
     package func volume(of pull: UUID) -> StreamVolume { receiver.volume(of: pull) }

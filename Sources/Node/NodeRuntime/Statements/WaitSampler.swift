@@ -21,6 +21,8 @@ final class WaitSampler: @unchecked Sendable {
     private var resumedNanoseconds: UInt64 = 0
     /// The durable position of the commit log while it has waiters, and when it was first seen.
     private var sync: (position: LogPosition, sinceNanoseconds: UInt64)?
+    /// The number of disk reads that have ended while others are in progress, and when it was first seen.
+    private var reads: (endedCount: Int, sinceNanoseconds: UInt64)?
 
     init(_ shard: ShardCoordination, _ addresses: MemberAddresses, _ requests: SlowRequests) {
         (self.view, self.replica, self.addresses, self.requests) = (shard.view, shard.replica, addresses, requests)
@@ -47,6 +49,7 @@ final class WaitSampler: @unchecked Sendable {
             if from < now { requests.noteWait(for: cause, during: from..<now) }
         }
         if replica.store.cache.diskReadCount > 0 { note(.diskReads, since: start) }
+        watchDiskReads(at: now)
         let position: LogPosition = replica.store.log.acknowledgeable
         if let sync, sync.position == position, !replica.durability.isEmpty {
             note(.commitLog, since: sync.sinceNanoseconds)
@@ -57,6 +60,17 @@ final class WaitSampler: @unchecked Sendable {
             guard node != view.local else { return }
             note(.node(addresses.address(of: node.description) ?? node.description, operation), since: sent)
         }
+    }
+
+    /// Tells the node's health estimate when no disk read of this shard has ended for a second.
+    private func watchDiskReads(at now: UInt64) {
+        let cache: BlockCache = replica.store.cache
+        guard let reads, cache.diskReadCount > 0, reads.endedCount == cache.endedDiskReadCount else {
+            self.reads = cache.diskReadCount > 0 ? (cache.endedDiskReadCount, now) : nil
+            return
+        }
+        let waited: UInt64 = now &- max(reads.sinceNanoseconds, resumedNanoseconds)
+        if waited >= HealthEstimate.ceilingNanoseconds { view.messages.noteLocalStall(.read, for: waited) }
     }
 
     private func continueOrSleep() {

@@ -5,8 +5,8 @@ import Primitives
 import SimulatedHost
 import Testing
 
-/// Writes and reads of partitions that a node is about to take over: it gets every write, on top of what the level asks
-/// for, and answers no read.
+/// Writes and reads of partitions that a node is about to take over: it gets every write, and answers no read. The sets
+/// without `staying` have the rule before format 16.
 @Suite struct PendingReplicaTests {
     private static func set(local: String, isHandedOver: Bool = false) -> ReplicaSet {
         // Natural ones in both data centres, and one that is joining in each.
@@ -86,7 +86,8 @@ import Testing
             try await test.change(members, knownBy: [0, 1, 2, 3])
             let node = try #require(test.nodes[0])
             let found: String? = try (0..<1_000).map { "k\($0)" }.first { key in
-                try node.plan(key, node.shard(key)).set.pending == [ReplicaWorld.id(3)]
+                let set = try node.plan(key, node.shard(key)).set
+                return set.pending == [ReplicaWorld.id(3)] && set.staying?.contains(ReplicaWorld.id(1)) == true
             }
             let key: String = try #require(found)
             try await node.write(key, "one", at: test.time, .quorum)
@@ -95,15 +96,11 @@ import Testing
             test.kill(1)
             try await node.write(key, "two", at: test.time, .quorum)
             #expect(try await test.nodes[3]?.own(key) == "two")
-            // The two that own it are enough to read, and not to write.
+            // The two that own it are enough to read, but are no quorum of the new replicas.
             test.kill(3)
             #expect(try await node.read(key, .quorum) == "two")
-            await PaxosCoordinatorTests.expect(.unavailable(.quorum, required: 3, alive: 2)) {
+            await PaxosCoordinatorTests.expect(.unavailable(.quorum, required: 2, alive: 1)) {
                 try await node.write(key, "three", at: test.time, .quorum)
-            }
-            await PaxosCoordinatorTests.expect(.unavailable(.one, required: 2, alive: 1)) {
-                test.kill(2)
-                try await node.write(key, "three", at: test.time, .one)
             }
             #expect(try await node.read(key, .one) == "two")
             #expect(node.hints.kept[ReplicaWorld.id(1)] == 1)

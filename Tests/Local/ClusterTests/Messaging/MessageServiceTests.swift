@@ -182,11 +182,13 @@ import Testing
         }
     }
 
-    @Test(arguments: [InternodeCompression.all, .dc, .none])
-    func framesToOtherDataCentresAreCompressed(_ compression: InternodeCompression) throws {
+    @Test(arguments: InternodeCompression.allCases)
+    func theLocationOfAPeerDecidesOnCompression(_ compression: InternodeCompression) throws {
         var settings = MessageSettings()
         settings.compression = compression
-        let nodes = MessageWorld(seed: 7, nodes: 3, datacenters: ["dc1", "dc1", "dc2"], settings: settings)
+        let nodes = MessageWorld(
+            seed: 7, nodes: 4, datacenters: ["dc1", "dc1", "dc1", "dc2"], racks: ["r1", "r1", "r2", "r1"],
+            settings: settings)
         let body = [UInt8](repeating: 5, count: 20_000)
         // What travels shows in the windows of the network: with a small one, a plain body takes many round trips.
         var link = LinkBehavior()
@@ -196,7 +198,7 @@ import Testing
         }
         let times: [Int] = try nodes.run { nodes in
             var times: [Int] = []
-            for target in 1...2 {
+            for target in 1...3 {
                 await nodes.echo(target)
                 let collector = Collector()
                 _ = await nodes.send(from: 0, to: target, [1], tag: 0, collector)
@@ -210,7 +212,28 @@ import Testing
             return times
         }
         let isFast = times.map { $0 < 3_000 }
-        #expect(isFast == [compression == .all, compression != .none], "\(times)")
+        #expect(
+            isFast == [compression == .all, [.all, .rack].contains(compression), compression != .none], "\(times)")
+    }
+
+    @Test func addedDelaysKeepTheOrderOfMessagesAndCanBeEnded() throws {
+        try MessageWorld(seed: 7, nodes: 3, datacenters: ["dc1", "dc1", "dc2"]).run { nodes in
+            var delays = AddedDelays()
+            (delays.toAll, delays.toOtherDatacenters) = (.milliseconds(100), .milliseconds(200))
+            await nodes.services[0].setDelays(delays)
+            func tenthsOfASecond(to target: Int) async -> UInt64 {
+                let (collector, start) = (Collector(), nodes.world.nowNanoseconds)
+                _ = await nodes.send(from: 0, to: target, [1], tag: 0, collector)
+                await collector.wait(1)
+                return (nodes.world.nowNanoseconds - start) / 100_000_000
+            }
+            for target in 1...2 { await nodes.echo(target) }
+            #expect(await [tenthsOfASecond(to: 1), tenthsOfASecond(to: 2)] == [1, 3])
+            _ = await nodes.send(from: 0, to: 2, [1], tag: 0, Collector())
+            await nodes.pause(.milliseconds(50))
+            await nodes.services[0].setDelays(AddedDelays())
+            #expect(await [tenthsOfASecond(to: 2), tenthsOfASecond(to: 2)] == [2, 0])
+        }
     }
 
     @Test func whoeverIsBehindHearsOfIt() throws {

@@ -21,7 +21,7 @@ final class MessageWorld: Pausing, @unchecked Sendable {
     private(set) var epochs: [[UInt64]] = []
 
     init(
-        seed: UInt64, nodes: Int = 2, loops: Int = 2, datacenters: [String] = [],
+        seed: UInt64, nodes: Int = 2, loops: Int = 2, datacenters: [String] = [], racks: [String] = [],
         settings: MessageSettings = MessageSettings()
     ) {
         self.world = SimulatedWorld(seed: seed)
@@ -34,7 +34,8 @@ final class MessageWorld: Pausing, @unchecked Sendable {
             let address = machine.address(port: Self.port)
             members.append(
                 Member(
-                    id: Self.id(index), internode: address, native: address, datacenter: datacenter, rack: "r1",
+                    id: Self.id(index), internode: address, native: address, datacenter: datacenter,
+                    rack: index < racks.count ? racks[index] : "r1",
                     tokens: [], state: .normal, releaseVersion: "1"))
             services.append(makeService(index, settings))
         }

@@ -84,9 +84,9 @@ import Testing
             for keys in (0..<8).map(String.init) + [(8..<24).map(String.init).joined(separator: ",")] {
                 let text = "UPDATE k.l SET g = 1 WHERE k IN (\(keys))"
                 try await nodes[0].perform { node in
-                    let writes = node.services.coordination.shards[0].writes
-                    writes.window.begin(byteCount: 1 << 30)
-                    writes.window.noteSlowSuccess()
+                    let gate = node.services.coordination.shards[0].writes.gate(for: QueryOptions().consistency)
+                    gate.window.begin(byteCount: 1 << 30)
+                    gate.window.noteSlowSuccess()
                 }
                 wire.send(
                     isPrepared

@@ -1,0 +1,12 @@
+/// The positions of a replica set whose bits are set in a mask, ascending.
+struct Positions: Sequence, IteratorProtocol {
+    private var rest: UInt64
+
+    init(_ mask: UInt64) { self.rest = mask }
+
+    mutating func next() -> Int? {
+        guard rest != 0 else { return nil }
+        defer { rest &= rest &- 1 }
+        return rest.trailingZeroBitCount
+    }
+}

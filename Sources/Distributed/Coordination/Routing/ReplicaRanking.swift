@@ -1,0 +1,88 @@
+import Cluster
+
+/// Ranks some replicas of a plan by their health (docs/decisions/peer-health.md). Every choice among replicas uses it.
+///
+/// Replicas without lag rank by distance and then in ring order, so that the load is even and a row is read where it is cached.
+/// Valid for the current iteration of its loop.
+///
+/// Hot: once per loop iteration and replica set. It does not allocate.
+struct ReplicaRanking {
+    private let plan: ReplicaPlan
+    private let view: ClusterView
+    private let candidates: UInt64
+    /// Replicas of the local datacenter are compared with all others. Remote ones are compared only with each other.
+    private var best = PeerCondition.Yardstick()
+    private var bestRemote = PeerCondition.Yardstick()
+
+    /// The lag at which a replica of the local datacenter gives way to a remote one.
+    private static var remoteHandicapNanoseconds: UInt64 { 100_000_000 }
+
+    init(_ candidates: UInt64, of plan: ReplicaPlan, _ view: ClusterView) {
+        (self.plan, self.view, self.candidates) = (plan, view, candidates)
+        view.messages.refreshConditions()
+        for position in Positions(candidates) where position != plan.localPosition {
+            let condition: PeerCondition = plan.link(at: position, of: view.messages).condition
+            best.include(condition)
+            if !plan.set.isLocal[position] { bestRemote.include(condition) }
+        }
+    }
+
+    /// Returns the best of some candidates, or nil if there is none.
+    func first(of positions: UInt64) -> Int? {
+        var first: (position: Int, key: UInt64)?
+        for position in Positions(positions) {
+            let key: UInt64 = key(position)
+            if first.map({ key < $0.key }) ?? true { first = (position, key) }
+        }
+        return first?.position
+    }
+
+    /// All candidates, best first.
+    var order: [Int] { Positions(candidates).map { (key($0), $0) }.sorted(by: <).map(\.1) }
+
+    /// The candidates without any lag, which are equally good choices.
+    var healthy: UInt64 { positions { lag($0) == 0 } }
+
+    /// The candidates that are not worth waiting for if another can answer instead.
+    var farBehind: UInt64 { positions { lag($0) >= PeerCondition.farBehindNanoseconds } }
+
+    /// The candidates that are silent, refuse writes or have a hung disk. Unlike a lag, all coordinators see that alike.
+    var unusable: UInt64 { positions { lag($0) >= HealthEstimate.ceilingNanoseconds } }
+
+    /// Whether one of the awaited replicas is far behind a spare. Asking the spare then moves load instead of adding to it.
+    ///
+    /// It probes those without recent samples, for the next call.
+    func isFarBehind(_ awaited: UInt64, spare: Int) -> Bool {
+        for position in Positions(awaited & candidates | 1 << UInt64(spare)) {
+            view.messages.examine(plan.set.node(at: position))
+        }
+        return Positions(awaited & candidates).contains { lag($0) >= lag(spare) &+ PeerCondition.farBehindNanoseconds }
+    }
+
+    /// Returns the candidates among `awaited` that are far behind, if the other candidates can meet a requirement.
+    func replaceable(of awaited: UInt64, under rule: ConsistencyRequirement) -> UInt64 {
+        let behind: UInt64 = farBehind
+        return rule.isMet(by: candidates & ~behind) ? awaited & behind : 0
+    }
+
+    private func positions(where isIncluded: (Int) -> Bool) -> UInt64 {
+        Positions(candidates).reduce(0) { isIncluded($1) ? $0 | 1 << UInt64($1) : $0 }
+    }
+
+    private func lag(_ position: Int) -> UInt64 {
+        if position == plan.localPosition { return view.localHealth.lagNanoseconds }
+        // A replica that rejects writes, as with a full disk, could not take a read repair.
+        if (plan.alive(view.liveness) & ~plan.writable(view.liveness)) >> UInt64(position) & 1 != 0 {
+            return HealthEstimate.ceilingNanoseconds
+        }
+        let condition: PeerCondition = plan.link(at: position, of: view.messages).condition
+        return condition.lag(behind: plan.set.isLocal[position] ? best : bestRemote)
+    }
+
+    /// The lag, and in the lowest bits the distance: this node, its rack, or elsewhere.
+    private func key(_ position: Int) -> UInt64 {
+        let handicap: UInt64 = plan.set.isLocal[position] ? 0 : ReplicaRanking.remoteHandicapNanoseconds
+        let isInRack: Bool = plan.localRack(of: view.messages) >> UInt64(position) & 1 != 0
+        return (lag(position) &+ handicap) << 2 | (position == plan.localPosition ? 0 : isInRack ? 1 : 2)
+    }
+}

@@ -1,0 +1,85 @@
+import Environment
+import Synchronization
+
+/// The node's one estimate of the health of each member, including itself (docs/decisions/peer-health.md).
+///
+///     responses, waits ─▶ ResponseTimes on each loop ─▶ every 50 ms ─▶ HealthEstimate ─▶ PeerCondition on each link
+///
+/// Used on any loop. Requests never take its lock: the loops report to it and read from it at intervals.
+package final class PeerHealth: Sendable {
+    private struct State {
+        var estimates: [NodeID: HealthEstimate] = [:]
+        var probedAt: UInt64 = 0
+    }
+
+    private let state = Mutex(State())
+
+    /// The node sends at most one probe in this time, however many peers are slow or distant.
+    private static let probeSpacingNanoseconds: UInt64 = 50_000_000
+
+    package func add(_ reports: [(node: NodeID, times: ResponseTimes)], at now: UInt64) {
+        state.withLock { state in
+            for (node, times) in reports { state.estimates[node, default: HealthEstimate()].add(times, at: now) }
+        }
+    }
+
+    /// Records whether a node says that its disk hangs.
+    package func set(_ node: NodeID, isStalled: Bool) {
+        state.withLock { $0.estimates[node, default: HealthEstimate()].isStalled = isStalled }
+    }
+
+    package func conditions(of nodes: [NodeID], at now: UInt64) -> [PeerCondition] {
+        state.withLock { state in nodes.map { state.estimates[$0]?.condition(at: now) ?? PeerCondition() } }
+    }
+
+    /// Whether this node should leave its reads and counter updates to other replicas.
+    ///
+    /// That costs a round trip, so it must be far behind the median peer and not only behind the best. Without samples
+    /// of any peer, its disk must have made no progress for a second.
+    package func isFarBehind(_ local: NodeID, peers: [NodeID], at now: UInt64) -> Bool {
+        var all: [PeerCondition] = conditions(of: peers + [local], at: now)
+        guard let own = all.popLast() else { return false }
+        func isFarBehind(_ delay: KeyPath<PeerCondition, PeerCondition.Delay>) -> Bool {
+            let known: [UInt64] = all.map { $0[keyPath: delay].yardstick }.filter { $0 != .max }.sorted()
+            let limit: UInt64 =
+                known.isEmpty
+                ? HealthEstimate.ceilingNanoseconds / 2
+                : 2 * known[(known.count - 1) / 2] + PeerCondition.farBehindNanoseconds
+            return own[keyPath: delay].nanoseconds > limit
+        }
+        return own.isStalled ? all.contains { !$0.isStalled } : isFarBehind(\.reads) || isFarBehind(\.writes)
+    }
+
+    /// Returns the peer whose probe is most overdue, if one may be sent now.
+    func takeProbe(excluding local: NodeID, at now: UInt64) -> NodeID? {
+        state.withLock { state in
+            guard now >= state.probedAt + PeerHealth.probeSpacingNanoseconds else { return nil }
+            state.probedAt = now
+            let due: [NodeID: HealthEstimate] = state.estimates.filter {
+                $0.key != local && $0.value.needsProbe(at: now)
+            }
+            guard let node = due.min(by: { ($0.value.sampledAt, $0.key) < ($1.value.sampledAt, $1.key) })?.key else {
+                return nil
+            }
+            state.estimates[node]?.noteProbe(at: now)
+            return node
+        }
+    }
+
+    /// Returns whether to probe a node whose estimate may be out of date. Only one caller gets true in each interval.
+    func takeProbe(of node: NodeID, at now: UInt64) -> Bool {
+        state.withLock { state in
+            guard now >= (state.estimates[node]?.sampledAt ?? 0) + HealthEstimate.probeIntervalNanoseconds else {
+                return false
+            }
+            state.estimates[node, default: HealthEstimate()].noteProbe(at: now)
+            return true
+        }
+    }
+
+    /// Forgets the nodes that are no longer members.
+    func retain(_ members: [Member]) {
+        let kept: Set<NodeID> = Set(members.filter { $0.state != .left }.map(\.id))
+        state.withLock { $0.estimates = $0.estimates.filter { kept.contains($0.key) } }
+    }
+}

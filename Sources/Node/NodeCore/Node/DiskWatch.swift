@@ -1,0 +1,121 @@
+import Cluster
+import Coordination
+import Environment
+import NodeRuntime
+import Primitives
+import Storage
+
+/// Notices that this node's disk hangs, and decides whether its shards prefer other replicas (docs/decisions/peer-health.md).
+///
+/// It watches the commit log. It also syncs the data directory every few seconds, so that an idle node notices too.
+struct DiskWatch: Sendable {
+    /// One sequence of disk operations, with the time for which its current one has been seen.
+    private struct Watched {
+        let activity: DiskActivity
+        let name: String
+        /// Generous for syncs that nothing waits for, which can take seconds on a busy disk.
+        let limit: Duration
+        var operation: UInt64?
+        var age: Duration = .zero
+
+        /// Counts intervals instead of reading the clock, so that a pause of the process is no hang.
+        mutating func sample(after interval: Duration) {
+            let current: UInt64? = activity.current
+            age = current != nil && current == operation ? age + interval : .zero
+            operation = current
+        }
+    }
+
+    private let services: Node.Services
+    private let directories: [(path: String, activity: DiskActivity)]
+
+    private static let interval: Duration = .milliseconds(250)
+    /// The interval on a node without peers, which has no choice to make.
+    private static let idleInterval: Duration = .seconds(1)
+    private static let probeInterval: Duration = .seconds(5)
+
+    init(_ services: Node.Services) {
+        let (data, log): (String, String) = (
+            services.configuration.dataDirectory, services.configuration.commitLogDirectory
+        )
+        self.services = services
+        self.directories = (log.hasPrefix(data + "/") ? [data] : [data, log]).map { ($0, DiskActivity()) }
+    }
+
+    func begin() -> any BackgroundWork {
+        services.host.background.run("watch the disk", on: services.host.loops[0]) {
+            let probes: [any BackgroundWork] = directories.map { beginProbes(of: $0.path, $0.activity) }
+            await watch()
+            for probe in probes { probe.cancel() }
+            for probe in probes { await probe.wait() }
+        }
+    }
+
+    private func beginProbes(of path: String, _ activity: DiskActivity) -> any BackgroundWork {
+        services.host.background.run("probe the disk", on: services.host.loops[0]) { [host = services.host] in
+            while true {
+                do throws(CancellationError) { try await host.time.sleep(for: DiskWatch.probeInterval) } catch {
+                    return
+                }
+                activity.begin()
+                do throws(DiskError) { try await host.disk.syncDirectory(path) } catch {
+                    // A disk that fails does not hang, and storage reports the errors of its own operations.
+                }
+                activity.end()
+            }
+        }
+    }
+
+    private func watch() async {
+        let log: (awaited: DiskActivity, periodic: DiskActivity) = services.engine.commitLog.activities
+        let logName = "the commit log in \(services.configuration.commitLogDirectory)"
+        var watched: [Watched] =
+            [
+                Watched(activity: log.awaited, name: logName, limit: .seconds(3)),
+                Watched(activity: log.periodic, name: logName, limit: .seconds(10)),
+            ] + directories.map { Watched(activity: $0.activity, name: $0.path, limit: .seconds(10)) }
+        var published: LocalHealth = .healthy
+        while true {
+            let peers: [NodeID] = localPeers
+            let interval: Duration = peers.isEmpty ? DiskWatch.idleInterval : DiskWatch.interval
+            do throws(CancellationError) { try await services.host.time.sleep(for: interval) } catch { return }
+            for index in watched.indices { watched[index].sample(after: interval) }
+            #if PLANTS
+            if InjectedBug.isEnabled(.overlookHungDisk) { continue }
+            #endif
+            let health: LocalHealth = report(watched, peers)
+            guard health != published else { continue }
+            published = health
+            for (shard, loop) in zip(services.coordination.shards, services.host.loops) {
+                loop.execute { shard.view.localHealth = health }
+            }
+        }
+    }
+
+    /// The other members of this node's datacenter.
+    private var localPeers: [NodeID] {
+        let local = NodeID(services.local.hostID)
+        return (services.metadata.current?.members ?? []).filter {
+            $0.id != local && $0.state != .left && $0.datacenter == services.local.dataCenter
+        }.map(\.id)
+    }
+
+    /// - Parameter watched: the first is what clients wait for.
+    private func report(_ watched: [Watched], _ peers: [NodeID]) -> LocalHealth {
+        let (local, messages): (NodeID, MessageService) = (NodeID(services.local.hostID), services.messages.service)
+        let hung: Watched? = watched.first { $0.age >= $0.limit }
+        services.condition.note(
+            .disk,
+            hung.map {
+                "has a disk that does not respond: a sync of \($0.name) has taken over \($0.limit.components.seconds) s"
+            })
+        messages.health.set(local, isStalled: hung != nil)
+        if watched[0].age >= .nanoseconds(HealthEstimate.ceilingNanoseconds) {
+            messages.shards[0].noteLocalStall(.write, for: watched[0].age.clampedNanoseconds)
+        }
+        let now: UInt64 = services.host.time.monotonicNanoseconds
+        let livePeers: [NodeID] = peers.filter(services.gossip.liveness.isAlive)
+        guard !livePeers.isEmpty, messages.health.isFarBehind(local, peers: livePeers, at: now) else { return .healthy }
+        return hung == nil ? .farBehind : .stalled
+    }
+}
