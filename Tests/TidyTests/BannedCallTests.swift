@@ -118,6 +118,7 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
             allowed: [
                 "Tests/TidyTests/", "Tests/Testing/OracleTests/",
                 "Tests/Node/ServerTests/Cluster/RangeScriptTests.swift",
+                "Tests/Testing/SimulationTests/Runs/RequestCostTests.swift",
             ],
             places: ["Tests/"]),
     ]

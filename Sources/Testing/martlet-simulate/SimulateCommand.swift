@@ -67,6 +67,15 @@ struct SimulateCommand: ParsableCommand {
     @Flag(help: "Takes backups and archives writes under faults, restores them, and checks the restored tables.")
     var backups: Bool = false
 
+    @Flag(help: "Prints how often each rare branch has run, after every fifty seeds and at the end.")
+    var branches: Bool = false
+
+    @Flag(help: "Keeps one fault in place under steady load, and checks errors, latency and throughput.")
+    var availability: Bool = false
+
+    @Option(help: "With --availability: the fault. By default the seed chooses it.")
+    var situation: AvailabilityRun.Situation?
+
     @Flag(help: "Compares the results of random statements with the reference model, without faults.")
     var differential: Bool = false
 
@@ -110,6 +119,10 @@ struct SimulateCommand: ParsableCommand {
         if topic != nil, !differential || views || search || changes {
             throw ValidationError("--topic needs --differential, without --views, --search and --changes.")
         }
+        if availability, backups || differential || hasOperator || changes || work != nil || layout != nil || damage {
+            throw ValidationError("--availability takes only --seed, --seeds, --situation, --plant and --verbose.")
+        }
+        if situation != nil, !availability { throw ValidationError("--situation needs --availability.") }
         if backups, differential || hasOperator || changes || work != nil {
             throw ValidationError("--backups cannot be combined with --differential, --operator, --changes or --work.")
         }
@@ -183,17 +196,21 @@ struct SimulateCommand: ParsableCommand {
                 if !report.hasPassed { hasFailed = true }
                 continue
             }
-            let report: RunReport = try report(of: current)
+            let report: RunReport =
+                try availability
+                ? report(of: current) : NodeShape(seed: current).withLimits { try self.report(of: current) }
             for line in report.lines { CurrentProcess.print(line) }
             CurrentProcess.print(report.text)
             if !report.hasPassed { hasFailed = true }
         }
+        if branches { printRareBranches() }
         if seeds > count { try continueInNewProcess(at: seed &+ count, seeds &- count, hasFailed) }
         if hasFailed { throw ExitCode(1) }
     }
 
     private func report(of seed: UInt64) throws -> RunReport {
         if hasOperator { return try OperatorRun(seed: seed, options: operatorOptions()).report() }
+        if availability { return try AvailabilityRun(seed: seed, situation: situation, keepsLines: verbose).report() }
         var options = RunOptions()
         options.nodeCount = nodes
         options.spareCount = spares
@@ -235,6 +252,13 @@ struct SimulateCommand: ParsableCommand {
         throw ValidationError("The simulator could not be restarted at seed \(next).")
     }
 
+    private func printRareBranches() {
+        #if PLANTS
+        let counts: [RareBranch: Int] = RareBranch.takeCounts()
+        for branch in RareBranch.allCases { CurrentProcess.print("branch \(branch.rawValue) \(counts[branch] ?? 0)") }
+        #endif
+    }
+
     private func printInjectedBugs() {
         #if PLANTS
         for plant in InjectedBug.allCases { CurrentProcess.print("\(plant.rawValue)\t\(plant.summary)") }
@@ -254,3 +278,4 @@ struct SimulateCommand: ParsableCommand {
 }
 
 extension DifferentialRun.Topic: ExpressibleByArgument {}
+extension AvailabilityRun.Situation: ExpressibleByArgument {}

@@ -120,7 +120,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
             }
             let packet: [UInt8] = takeUnsent(count)
             windowUsedByteCount += count
-            deliver(to: peer) { [self] in
+            deliver(to: peer, leavingAt: link.line?.transmit(count, at: world.nowNanoseconds)) { [self] in
                 if $0.hasEnded { $0.sendReset(self) } else { $0.arrive(packet) }
             }
         }
@@ -185,9 +185,12 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
 
     // MARK: Receiving
 
-    private func deliver(to peer: SimulatedConnection, _ onArrival: @escaping (SimulatedConnection) -> Void) {
+    private func deliver(
+        to peer: SimulatedConnection, leavingAt departure: UInt64? = nil,
+        _ onArrival: @escaping (SimulatedConnection) -> Void
+    ) {
         let latency: UInt64 = world.network.latencyNanoseconds(from: localMachine, to: remoteMachine)
-        let arrival: UInt64 = max(lastArrivalNanoseconds, world.nowNanoseconds &+ latency)
+        let arrival: UInt64 = max(lastArrivalNanoseconds, (departure ?? world.nowNanoseconds) &+ latency)
         lastArrivalNanoseconds = arrival
         _ = world.schedule(afterNanoseconds: arrival - world.nowNanoseconds, on: peer.lane) { onArrival(peer) }
     }

@@ -10,8 +10,28 @@ package struct LinkBehavior: Sendable {
     package var splitProbability: Double = 0.25
     /// The maximum number of bytes of one connection that may be in flight or unread at the peer.
     package var windowByteCount = 256 * 1_024
+    /// The line that the link shares with others, or nil if its bandwidth has no limit.
+    package var line: SimulatedLine?
 
     package init() {}
+}
+
+/// One direction of a line with limited bandwidth. Packets queue for it in order.
+///
+/// `Sendable` is unchecked because a world and everything in it is used by one thread at a time.
+package final class SimulatedLine: @unchecked Sendable {
+    private let bytesPerSecond: Int
+    private var freeAtNanoseconds: UInt64 = 0
+
+    package init(bytesPerSecond: Int) {
+        self.bytesPerSecond = bytesPerSecond
+    }
+
+    /// Queues a packet, and returns when its last byte has left.
+    func transmit(_ byteCount: Int, at now: UInt64) -> UInt64 {
+        freeAtNanoseconds = max(freeAtNanoseconds, now) + UInt64(byteCount * 1_000_000_000 / bytesPerSecond)
+        return freeAtNanoseconds
+    }
 }
 
 /// The network of a world: its listeners, the data in flight, and the links that are cut.

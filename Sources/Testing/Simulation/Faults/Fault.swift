@@ -12,6 +12,8 @@ package enum Fault: Sendable, Equatable {
     case release(node: Int, formats: FormatVersion)
     /// The process is suspended, as by SIGSTOP.
     case pause(node: Int)
+    /// The process is suspended for three quarters of every period, as on an overcommitted host.
+    case stutter(node: Int, periodMilliseconds: Int)
     /// The network is split between these nodes and the rest.
     case split(nodes: [Int])
     /// Messages from one node to another are dropped. The reverse direction works.
@@ -22,6 +24,12 @@ package enum Fault: Sendable, Equatable {
     case breakingConnections(nodes: [Int], probability: Double)
     /// The link between two nodes has high and variable latency.
     case slowLink(Int, Int, milliseconds: Int)
+    /// Packets between these nodes and the rest take a fixed time longer.
+    case distance(nodes: [Int], milliseconds: Int)
+    /// A twentieth of the packets between a node and the rest are lost, and retransmitted after 200 ms.
+    case packetLoss(node: Int)
+    /// All traffic between these nodes and the rest shares one line in each direction.
+    case narrowLine(nodes: [Int], bytesPerSecond: Int)
     /// Individual internode messages are lost, duplicated or delayed.
     case unreliableMessages(probability: Double)
     /// The wall clock of a machine jumps.
@@ -30,6 +38,8 @@ package enum Fault: Sendable, Equatable {
     case clockDrift(node: Int, partsPerMillion: Int)
     /// Some disk operations are slow.
     case slowDisk(node: Int, milliseconds: Int)
+    /// No disk operation completes.
+    case hungDisk(node: Int)
     /// Disk operations fail. The node is restarted when the fault ends.
     case failingDisk(node: Int, probability: Double)
     /// The disk is full. The node is restarted when the fault ends.
@@ -78,6 +88,11 @@ extension Fault: CustomStringConvertible {
         case .stop(let node): return "stop of \(names([node]))"
         case .release(let node, let formats): return "stop of \(names([node])) for the release of formats \(formats)"
         case .pause(let node): return "pause of \(names([node]))"
+        case .stutter(let node, let period): return "pauses of \(names([node])) every \(period) ms"
+        case .distance(let nodes, let milliseconds): return "links of \(names(nodes)) take \(milliseconds) ms longer"
+        case .packetLoss(let node): return "packet loss of \(names([node]))"
+        case .narrowLine(let nodes, let rate): return "links of \(names(nodes)) share \(rate) bytes per second"
+        case .hungDisk(let node): return "hung disk of \(names([node]))"
         case .split(let nodes): return "split of \(names(nodes)) from the others"
         case .oneWay(let source, let target): return "cut from \(names([source])) to \(names([target]))"
         case .flapping(let node, let period): return "flapping split of \(names([node])) every \(period) ms"

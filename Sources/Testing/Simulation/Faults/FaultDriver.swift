@@ -34,6 +34,8 @@ package final class FaultDriver: @unchecked Sendable {
                     begin(event.fault)
                     if case .flapping(let node, let period) = event.fault {
                         await flap(node, period, event.durationMilliseconds)
+                    } else if case .stutter(let node, let period) = event.fault {
+                        await stutter(node, period, event.durationMilliseconds)
                     } else {
                         try? await cluster.clients.sleep(for: .milliseconds(event.durationMilliseconds))
                     }
@@ -68,7 +70,8 @@ package final class FaultDriver: @unchecked Sendable {
         case .release(let node, let formats):
             supervisor.hold(node) { stop($0) }
             cluster.nodes[node].configuration.formats = formats
-        case .pause(let node): machines[node].suspend()
+        case .pause(let node), .stutter(let node, _): machines[node].suspend()
+        case .distance, .packetLoss, .narrowLine, .hungDisk: set(fault, isActive: true)
         case .split(let nodes): split(nodes)
         case .oneWay(let source, let target): cluster.world.network.cut(from: machines[source], to: machines[target])
         case .flapping(let node, _): split([node])
@@ -100,7 +103,8 @@ package final class FaultDriver: @unchecked Sendable {
         switch fault {
         case .powerLoss(let nodes): for node in nodes { supervisor.release(node) }
         case .kill(let node), .stop(let node), .release(let node, _), .corruption(let node, _): supervisor.release(node)
-        case .pause(let node): machines[node].resume()
+        case .pause(let node), .stutter(let node, _): machines[node].resume()
+        case .distance, .packetLoss, .narrowLine, .hungDisk: set(fault, isActive: false)
         case .split(let nodes): heal(nodes)
         case .oneWay(let source, let target): cluster.world.network.heal(from: machines[source], to: machines[target])
         case .flapping(let node, _): heal([node])
@@ -119,6 +123,47 @@ package final class FaultDriver: @unchecked Sendable {
             restart(node)
         case .objectStore(let fault): fault.set(isActive: false, in: &cluster.world.objects.faults)
         case .flush, .compact: break
+        }
+    }
+
+    /// Starts or ends a fault that only slows things down.
+    private func set(_ fault: Fault, isActive: Bool) {
+        switch fault {
+        case .distance(let nodes, let milliseconds):
+            let (normal, added): (SimulatedLatency, Duration) = (
+                LinkBehavior().latency, .milliseconds(isActive ? milliseconds : 0)
+            )
+            changeLinks(of: nodes) { link, _ in
+                (link.latency.minimum, link.latency.maximum) = (normal.minimum + added, normal.maximum + added)
+            }
+        case .packetLoss(let node):
+            setLinks(of: node) {
+                ($0.latency.slowProbability, $0.latency.slowDuration) = (isActive ? 0.05 : 0, .milliseconds(200))
+            }
+        case .narrowLine(let nodes, let rate):
+            let lines: [SimulatedLine] = [SimulatedLine(bytesPerSecond: rate), SimulatedLine(bytesPerSecond: rate)]
+            changeLinks(of: nodes) { link, isOutward in link.line = isActive ? lines[isOutward ? 0 : 1] : nil }
+        case .hungDisk(let node): machines[node].disk.faults.isHung = isActive
+        default: break
+        }
+    }
+
+    private func stutter(_ node: Int, _ period: Int, _ duration: Int) async {
+        for _ in 0..<max(1, duration / period) {
+            machines[node].suspend()
+            await cluster.clients.pause(for: .milliseconds(period * 3 / 4))
+            machines[node].resume()
+            await cluster.clients.pause(for: .milliseconds(period - period * 3 / 4))
+        }
+    }
+
+    /// Changes both directions of the links between some nodes and the rest.
+    private func changeLinks(of nodes: [Int], _ change: (inout LinkBehavior, _ isOutward: Bool) -> Void) {
+        for node in nodes {
+            for other in machines.indices where !nodes.contains(other) {
+                cluster.world.network.changeLink(from: machines[node], to: machines[other]) { change(&$0, true) }
+                cluster.world.network.changeLink(from: machines[other], to: machines[node]) { change(&$0, false) }
+            }
         }
     }
 

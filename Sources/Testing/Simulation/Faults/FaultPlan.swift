@@ -36,7 +36,8 @@ package struct FaultPlan: Sendable, Equatable {
     package var settlingMilliseconds: Int {
         let delayMilliseconds: [Int] = events.map { event in
             switch event.fault {
-            case .pause, .split, .oneWay, .flapping, .slowDisk, .failingDisk, .fullDisk, .slowLink:
+            case .pause, .split, .oneWay, .flapping, .slowDisk, .failingDisk, .fullDisk, .slowLink, .stutter, .distance,
+                .packetLoss, .narrowLine, .hungDisk:
                 event.durationMilliseconds
             default: 0
             }
@@ -46,8 +47,10 @@ package struct FaultPlan: Sendable, Equatable {
 
     /// Generates a plan. Each plan uses only a few kinds of faults, so that a run tests their combination and clients
     /// still make progress.
+    ///
+    /// - Parameter racks: the nodes of each rack.
     package static func drawn(
-        _ generator: inout SeededGenerator, nodeCount: Int, lengthMilliseconds: Int
+        _ generator: inout SeededGenerator, nodeCount: Int, racks: [[Int]] = [], lengthMilliseconds: Int
     ) -> FaultPlan {
         var kinds: [Kind] = Kind.allCases
         kinds.shuffle(using: &generator)
@@ -55,6 +58,7 @@ package struct FaultPlan: Sendable, Equatable {
         let keepsNodesRunning: Bool = generator.oneIn(3)
         if keepsNodesRunning { kinds.removeAll { $0.terminatesNodes } }
         if nodeCount == 1 { kinds.removeAll { $0.needsPeers } }
+        if racks.count < 2 { kinds.removeAll(where: \.needsRacks) }
         kinds = Array(kinds.prefix(2 + generator.below(3)))
         var events: [FaultEvent] = []
         for _ in 0..<(4 + generator.below(8)) {
@@ -64,7 +68,7 @@ package struct FaultPlan: Sendable, Equatable {
             events.append(
                 FaultEvent(
                     startMilliseconds: start, durationMilliseconds: duration,
-                    fault: kind.fault(&generator, nodeCount: nodeCount)))
+                    fault: kind.fault(&generator, nodeCount: nodeCount, racks: racks)))
         }
         for _ in 0..<(2 + generator.below(6)) {
             let node: Int = generator.below(nodeCount)
@@ -92,7 +96,7 @@ package struct FaultPlan: Sendable, Equatable {
     ///
     /// There are no clock faults: with short grace periods, a wrong clock may legitimately purge a tombstone early.
     static func burst(_ generator: inout SeededGenerator, nodeCount: Int, lengthMilliseconds: Int) -> FaultPlan {
-        let kinds: [Kind] = Kind.allCases.filter { $0 != .clockJump && $0 != .clockDrift }
+        let kinds: [Kind] = Kind.allCases.filter { $0 != .clockJump && $0 != .clockDrift && !$0.needsRacks }
         var events: [FaultEvent] = []
         for _ in 0..<generator.below(4) {
             events.append(
@@ -112,11 +116,14 @@ package struct FaultPlan: Sendable, Equatable {
 
     private enum Kind: CaseIterable {
         case powerLoss, wholePowerLoss, kill, stop, pause, split, oneWay, flapping, breaking, slowLink, unreliable
-        case clockJump, clockDrift, slowDisk, failingDisk, fullDisk
+        case clockJump, clockDrift, slowDisk, failingDisk, fullDisk, stutter, packetLoss, narrowLine, hungDisk
+        case rackPowerLoss, rackSplit
+
+        var needsRacks: Bool { self == .rackPowerLoss || self == .rackSplit }
 
         var terminatesNodes: Bool {
             switch self {
-            case .powerLoss, .wholePowerLoss, .kill, .stop, .failingDisk, .fullDisk: true
+            case .powerLoss, .wholePowerLoss, .rackPowerLoss, .kill, .stop, .failingDisk, .fullDisk: true
             default: false
             }
         }
@@ -124,17 +131,19 @@ package struct FaultPlan: Sendable, Equatable {
         /// Whether the fault affects links between nodes.
         var needsPeers: Bool {
             switch self {
-            case .split, .oneWay, .flapping, .breaking, .slowLink, .unreliable: true
+            case .split, .oneWay, .flapping, .breaking, .slowLink, .unreliable, .packetLoss, .narrowLine: true
             default: false
             }
         }
 
-        func fault(_ generator: inout SeededGenerator, nodeCount: Int) -> Fault {
+        func fault(_ generator: inout SeededGenerator, nodeCount: Int, racks: [[Int]] = []) -> Fault {
             let node: Int = generator.below(nodeCount)
             let other: Int = (node + 1 + generator.below(max(1, nodeCount - 1))) % nodeCount
             switch self {
             case .powerLoss: return .powerLoss(nodes: [node])
             case .wholePowerLoss: return .powerLoss(nodes: Array(0..<nodeCount))
+            case .rackPowerLoss: return .powerLoss(nodes: generator.pick(racks))
+            case .rackSplit: return .split(nodes: generator.pick(racks))
             case .kill: return .kill(node: node)
             case .stop: return .stop(node: node)
             case .pause: return .pause(node: node)
@@ -153,6 +162,12 @@ package struct FaultPlan: Sendable, Equatable {
             case .slowDisk: return .slowDisk(node: node, milliseconds: 10 + generator.below(1_500))
             case .failingDisk: return .failingDisk(node: node, probability: 0.05 + 0.1 * Double(generator.below(5)))
             case .fullDisk: return .fullDisk(node: node)
+            case .stutter: return .stutter(node: node, periodMilliseconds: 50 + generator.below(800))
+            case .packetLoss: return .packetLoss(node: node)
+            case .narrowLine:
+                return .narrowLine(
+                    nodes: Kind.someNodes(&generator, nodeCount), bytesPerSecond: 10_000 << generator.below(5))
+            case .hungDisk: return .hungDisk(node: node)
             }
         }
 

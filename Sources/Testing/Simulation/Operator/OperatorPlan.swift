@@ -91,11 +91,9 @@ struct OperatorPlan: Sendable {
     let workloads: [WorkloadKind]
     /// Hints mask many missing rows, so some runs disable them.
     let storesHints: Bool
-    let shardCount: Int
 
     init(_ generator: inout SeededGenerator, _ options: OperatorOptions) {
         let hintChoice: Int = generator.below(4)
-        self.shardCount = 1 + generator.below(2)
         let drawnLayout: OperatorLayout = generator.pick(OperatorLayout.allCases)
         var kinds: [WorkloadKind] = OperatorOptions.supportedWorkloads
         kinds.shuffle(using: &generator)

@@ -24,7 +24,8 @@ package final class OperatorRun: @unchecked Sendable {
         settings["hinted_handoff_enabled"] = "\(plan.storesHints)"
         settings.merge(options.settings) { $1 }
         let cluster = try SimulatedCluster(
-            seed: seed, nodeCount: plan.machineCount, shardCount: plan.shardCount, hasMixedNodes: plan.hasMixedNodes,
+            seed: seed, nodeCount: plan.machineCount, shardCount: NodeShape(seed: seed).shardCount,
+            hasMixedNodes: plan.hasMixedNodes,
             settings: settings)
         for node in cluster.nodes { node.rotation = .drawn(from: seed, keepsKeys: true) }
         let clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
@@ -77,7 +78,9 @@ package final class OperatorRun: @unchecked Sendable {
         try await console.execute("CREATE KEYSPACE sim WITH replication = \(site.replication)")
         for statement in site.traffic.all.flatMap(\.schema) { try await console.execute(statement, isNoted: false) }
         try await views?.create()
-        console.note("hinted handoff is \(plan.storesHints ? "on" : "off"), nodes have \(plan.shardCount) shards")
+        console.note(
+            "hinted handoff is \(plan.storesHints ? "on" : "off"), nodes have \(NodeShape(seed: site.cluster.world.seed).shardCount) shards"
+        )
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { [self] in await site.supervisor.run() }
             group.addTask { [self] in await site.traffic.run() }

@@ -20,6 +20,8 @@ package struct RunReport: Sendable {
     package var journal: [String] = []
     /// The numbers of successful backup restores and point-in-time restores. Nil unless this is a backup run.
     package var restoreCounts: (backups: Int, times: Int)?
+    /// The fault of an availability run; nil for other runs.
+    package var situation: AvailabilityRun.Situation?
 
     package var hasPassed: Bool { violations.isEmpty }
 
@@ -27,7 +29,7 @@ package struct RunReport: Sendable {
     package var summary: String {
         let digits = String(trace, radix: 16)
         let padded: String = String(repeating: "0", count: 16 - digits.count) + digits
-        let kinds: String = work.map(\.rawValue).joined(separator: ",")
+        let kinds: String = situation?.rawValue ?? work.map(\.rawValue).joined(separator: ",")
         let steps: String = actions.isEmpty ? "" : "actions \(actions.map(\.rawValue).joined(separator: ",")) "
         let restores: String = restoreCounts.map { "restores \($0.backups) as-of \($0.times) " } ?? ""
         return

@@ -74,7 +74,7 @@ package final class SimulationRun: @unchecked Sendable {
             layout: options.layout)
         let kinds: [WorkloadKind] = options.workloads ?? WorkloadKind.drawn(&choices)
         let drawn = FaultPlan.drawn(
-            &generator, nodeCount: shape.nodeCount, lengthMilliseconds: options.lengthMilliseconds)
+            &generator, nodeCount: shape.nodeCount, racks: shape.racks, lengthMilliseconds: options.lengthMilliseconds)
         var plan: FaultPlan = options.plan ?? drawn
         var corruptionGenerator = SeededGenerator(seed: seed ^ 0xDA3A_6ED0_F11E_5EED)
         let corruptsFiles: Bool =
@@ -89,7 +89,7 @@ package final class SimulationRun: @unchecked Sendable {
         if kinds.contains(.access) { settings.merge(AccessWorkload.settings) { $1 } }
         settings.merge(options.settings) { $1 }
         let cluster = try SimulatedCluster(
-            seed: seed, shape: shape, shardCount: 1 + generator.below(2), settings: settings)
+            seed: seed, shape: shape, shardCount: NodeShape(seed: seed).shardCount, settings: settings)
         if kinds.contains(.access) { cluster.clients.credentials = AccessWorkload.administrator }
         for node in cluster.nodes { node.rotation = .drawn(from: seed, keepsKeys: false) }
         self.cluster = cluster

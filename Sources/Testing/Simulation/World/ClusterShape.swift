@@ -50,6 +50,19 @@ package struct ClusterShape: Sendable, Equatable {
             isDatacenterAware: false)
     }
 
+    /// The nodes of each rack, in the order of their first nodes.
+    var racks: [[Int]] {
+        Dictionary(grouping: locations.indices) { "\(locations[$0].datacenter)/\(locations[$0].rack)" }.values
+            .sorted { $0[0] < $1[0] }
+    }
+
+    /// One datacenter with three racks and three replicas. The nodes are in the racks in turn.
+    package init(threeRacksOf nodeCount: Int) {
+        self.init(
+            locations: (0..<nodeCount).map { NodeLocation(datacenter: "dc1", rack: "rack\($0 % 3 + 1)") },
+            factors: [Factor(datacenter: "dc1", count: 3)], isDatacenterAware: true)
+    }
+
     /// Two datacenters. If the node count is odd, the first has the extra node.
     ///
     /// - Parameter rackCount: the number of racks in each datacenter.

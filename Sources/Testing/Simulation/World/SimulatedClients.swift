@@ -51,4 +51,9 @@ package final class SimulatedClients: @unchecked Sendable {
     package func sleep(for duration: Duration) async throws {
         try await host.time.sleep(for: duration)
     }
+
+    /// Sleeps in a task that has nothing else to do when it is canceled.
+    func pause(for duration: Duration) async {
+        do throws(CancellationError) { try await host.time.sleep(for: duration) } catch { return }
+    }
 }

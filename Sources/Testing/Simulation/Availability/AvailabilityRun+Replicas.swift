@@ -1,0 +1,147 @@
+import Cluster
+import DataModel
+import NodeCore
+import SimulatedHost
+
+/// One sick replica, and none.
+extension AvailabilityRun {
+    private static let rate = 40
+    /// Enough for 200 requests of each kind, so that the p99 is the third highest latency.
+    private static let measuredSeconds = 5
+    private static let recoverySeconds = 30
+
+    ///     healthy ─▶ sick ─▶ measured ─▶ recovered ─▶ share of the reads ─▶ killed ─▶ measured
+    func checkSick(_ node: Int, _ faults: [Fault]) async throws {
+        let all = Array(cluster.nodes.indices)
+        let others: [Int] = all.filter { $0 != node }
+        let (rate, seconds): (Int, Int) = (AvailabilityRun.rate, AvailabilityRun.measuredSeconds)
+        try await client.start(all, replication: shape.replication)
+        violations += AvailabilityChecker.failures(in: await client.load(through: all, perSecond: rate, seconds: 1))
+        let usualShare: Double = try await shareOfReads(node, through: others)
+        let coordinators: [Int] = situation == .hungCoordinator ? [node] : others
+        let sick: [TimedRequest] = try await during(faults, seconds: AvailabilityRun.graceSeconds + seconds + 2) {
+            let start: UInt64 = cluster.world.nowNanoseconds + UInt64(AvailabilityRun.graceSeconds) * 1_000_000_000
+            async let requests: [TimedRequest] = client.load(
+                through: coordinators, perSecond: rate, seconds: AvailabilityRun.graceSeconds + seconds)
+            async let measured: Void = cluster.clients.pause(for: .seconds(AvailabilityRun.graceSeconds + seconds))
+            await cluster.clients.pause(for: .seconds(AvailabilityRun.graceSeconds))
+            await checkFeedRead(on: coordinators[0])
+            await measured
+            if case .hungDisk = faults[0] { try await checkReport(ofHung: node, others) }
+            return await requests.filter { $0.sentAt >= start }
+        }
+        _ = await client.load(
+            [.write, .read], through: others, perSecond: 10, seconds: AvailabilityRun.recoverySeconds - 1)
+        let share: Double = try await shareOfReads(node, through: others)
+        if share < usualShare * 0.7 {
+            violations.append(
+                Violation(
+                    .recoveredReplicaIsUsed, subject: cluster.nodes[node].machine.name,
+                    reason: "it gets \(Int(100 * share))% of the replica reads",
+                    history: ["It got \(Int(100 * usualShare))%."]))
+        }
+        cluster.nodes[node].kill()
+        _ = await client.load(through: others, perSecond: 4, seconds: AvailabilityRun.graceSeconds)
+        let dead: [TimedRequest] = await client.load(through: others, perSecond: rate, seconds: seconds)
+        // A node that holds all data ranks texts at ONE without any message, but needs three round trips without its disk.
+        let isComparable: Bool = situation != .hungCoordinator || shape.nodeCount > 3
+        violations += AvailabilityChecker.violations(
+            besideSick: sick.filter { isComparable || $0.kind != .textSearch || $0.failure != nil }, besideDead: dead)
+        for kind in SampleRequest.allCases {
+            let p99s: [UInt64] = [sick, dead].compactMap { AvailabilityChecker.p99(of: kind, in: $0) }
+            clock.note("p99 of \(kind.rawValue) beside the sick and the dead node: \(p99s.map { $0 / 1_000 }) µs")
+        }
+    }
+
+    /// Like `checkSick`, for one kind of request that learns nothing from the others.
+    func checkAlone(_ kind: SampleRequest, _ node: Int, _ fault: Fault, rate: Int) async throws {
+        let others: [Int] = cluster.nodes.indices.filter { $0 != node }
+        let seconds: Int = AvailabilityRun.graceSeconds + AvailabilityRun.measuredSeconds
+        try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
+        _ = await client.load([kind], through: others, perSecond: 100, seconds: 1)
+        let start: UInt64 = cluster.world.nowNanoseconds + UInt64(AvailabilityRun.graceSeconds) * 1_000_000_000
+        let sick: [TimedRequest] = await during([fault], seconds: seconds) {
+            await client.load([kind], through: others, perSecond: rate, seconds: seconds)
+        }
+        cluster.nodes[node].kill()
+        _ = await client.load([kind], through: others, perSecond: 10, seconds: AvailabilityRun.graceSeconds)
+        violations += AvailabilityChecker.violations(
+            besideSick: sick.filter { $0.sentAt >= start },
+            besideDead: await client.load([kind], through: others, perSecond: rate, seconds: 2))
+    }
+
+    /// A page of a feed may wait until the writes in flight have timed out, but not for a sick replica's answer as well.
+    private func checkFeedRead(on node: Int) async {
+        let start: UInt64 = cluster.world.nowNanoseconds
+        var failure: String?
+        do { try await client.execute("SELECT key FROM changes(sim.fed) LIMIT 5", at: .quorum, on: node) } catch {
+            failure = "\(error)"
+        }
+        let milliseconds: UInt64 = (cluster.world.nowNanoseconds - start) / 1_000_000
+        clock.note("a page of the feed took \(milliseconds) ms")
+        guard failure != nil || milliseconds > 3_000 else { return }
+        violations.append(
+            Violation(
+                .healthyQuorumAnswers, subject: "feed read", reason: failure ?? "it took \(milliseconds) ms",
+                history: []))
+    }
+
+    private func shareOfReads(_ node: Int, through others: [Int]) async throws -> Double {
+        let before: [Int] = try await requestCounts(from: others)
+        _ = await client.load([.read], through: others, perSecond: 600, seconds: 1)
+        let counts: [Int] = zip(try await requestCounts(from: others), before).map(-)
+        return Double(counts[node]) / Double(max(1, counts.reduce(0, +)))
+    }
+
+    private func checkReport(ofHung node: Int, _ others: [Int]) async throws {
+        var wrong: [String] = []
+        if cluster.nodes[node].running?.services.condition.current[.disk] == nil {
+            wrong.append("It reports no fault.")
+        }
+        if !cluster.nodes[node].logLines.contains(where: { $0.contains("a disk that does not respond") }) {
+            wrong.append("It has logged nothing.")
+        }
+        // On a larger ring, some nodes share no range with it.
+        for other in others where shape.nodeCount == 3 {
+            do {
+                try await cluster.nodes[other].command(.get, "/stop", from: cluster.clients)
+                wrong.append("node\(other + 1) may stop.")
+            } catch let refusal as AdminRequestFailure where refusal.description.contains("QUORUM") {
+                clock.note(refusal.description)
+            }
+        }
+        guard !wrong.isEmpty else { return }
+        violations.append(
+            Violation(
+                .hungDiskIsReported, subject: cluster.nodes[node].machine.name, reason: "its disk hangs", history: wrong
+            ))
+    }
+
+    /// A read at QUORUM on three nodes needs one request to another replica.
+    func checkExtraReads() async throws {
+        let all = Array(cluster.nodes.indices)
+        try await client.start(all, replication: shape.replication)
+        _ = await client.load([.read, .slice], through: all, perSecond: 500, seconds: 2)
+        if situation == .overloaded {
+            for node in cluster.nodes {
+                node.machine.disk.faults.latency = SimulatedLatency(
+                    minimum: .milliseconds(20), maximum: .milliseconds(200))
+                for other in cluster.nodes {
+                    cluster.world.network.changeLink(from: node.machine, to: other.machine) {
+                        $0.latency = SimulatedLatency(minimum: .milliseconds(20), maximum: .milliseconds(200))
+                    }
+                }
+            }
+        }
+        let before: Int = try await requestCounts(from: all).reduce(0, +)
+        let reads: [TimedRequest] = await client.load([.read, .slice], through: all, perSecond: 1_500, seconds: 8)
+        let extraCount: Int = try await requestCounts(from: all).reduce(0, +) - before - reads.count
+        clock.note("\(extraCount) extra requests for \(reads.count) reads")
+        violations += AvailabilityChecker.failures(in: reads)
+        guard extraCount * 100 > reads.count * 3 else { return }
+        violations.append(
+            Violation(
+                .sparesAddLittleLoad, subject: "cluster", reason: "too many spare requests were sent",
+                history: ["\(reads.count) reads took \(extraCount) extra requests."]))
+    }
+}
