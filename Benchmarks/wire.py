@@ -163,9 +163,9 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def cluster(martlet: str, count: int, settings: list[str]) -> Iterator[Cluster]:
-    """Starts nodes in a temporary folder."""
-    with tempfile.TemporaryDirectory() as folder:
+def cluster(martlet: str, count: int, settings: list[str], parent: str | None = None) -> Iterator[Cluster]:
+    """Starts nodes in the folders 1, 2 and so on of `parent`, by default a temporary folder."""
+    with contextlib.nullcontext(parent) if parent else tempfile.TemporaryDirectory() as folder:
         nodes: Cluster = Cluster(pathlib.Path(folder))
         try:
             for index in range(1, count + 1):

@@ -371,3 +371,28 @@ def test_an_in_over_large_rows_is_read_and_repaired(make_cluster, count, size):
 
         until(reaches_both)
         assert len(session.execute(select, (range(count),)).all()) == count
+
+
+def test_delays_show_what_each_level_waits_for_and_outlast_a_restart(make_cluster):
+    cluster = make_cluster("--dc", "east:2,west:1")
+    cluster.cql(1, "CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'east': 2, 'west': 1};"
+                   "CREATE TABLE k.t (id int PRIMARY KEY)")
+
+    def seconds(level):
+        began = time.monotonic()
+        cluster.cql(1, f"CONSISTENCY {level}; INSERT INTO k.t (id) VALUES (1)")
+        return time.monotonic() - began
+
+    cluster.run("delay", "600ms")
+    cluster.run("slow", 2, "--by", "400ms")
+    assert seconds("LOCAL_QUORUM") >= 0.4 and seconds("ALL") >= 0.6
+    cluster.run("stop", 2)
+    cluster.run("start", 2)
+    assert seconds("LOCAL_QUORUM") >= 0.4
+    assert "Node 2 delays its messages to peers by 400 ms." in cluster.run("status")
+    for wrong in [("slow", 9), ("slow", 2, "--by", "400"), ("delay", "1h")]:
+        with pytest.raises(RuntimeError, match="There is no node 9|A delay is a whole number"):
+            cluster.run(*wrong)
+    cluster.run("slow", 2, "--by", "0ms")
+    cluster.run("delay", "0ms")
+    assert " ms" not in cluster.run("status")

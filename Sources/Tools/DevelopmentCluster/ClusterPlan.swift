@@ -48,6 +48,8 @@ package struct ClusterPlan: Report {
         package let number: Int
         package let datacenter: String
         package let rack: String
+        /// By how much the node delays its messages to all others.
+        package var delayMilliseconds: Int = 0
 
         package var address: String { "127.0.0.\(number)" }
     }
@@ -64,6 +66,8 @@ package struct ClusterPlan: Report {
     package private(set) var settings: [String]
     /// Ascending by number.
     package private(set) var nodes: [Node] = []
+    /// The time that is added to a round trip between datacenters.
+    package var distanceMilliseconds: Int = 0
     private var nextNumber = 1
 
     package init(
@@ -139,8 +143,27 @@ package struct ClusterPlan: Report {
         }
         // The nodes share the machine, so each gets one thread and less memory than a standalone node.
         for setting in ClusterPlan.smallSettings + settings { arguments += ["--set", setting] }
+        for (name, value) in delaySettings(of: node) where value != "0us" {
+            arguments += ["--set", "\(name)=\(value)"]
+        }
         return arguments
     }
+
+    /// Each side of a link between datacenters adds half of the distance.
+    func delaySettings(of node: Node) -> [(name: String, value: String)] {
+        [
+            ("added_internode_delay", "\(1_000 * node.delayMilliseconds)us"),
+            ("added_inter_dc_delay", "\(500 * distanceMilliseconds)us"),
+        ]
+    }
+
+    mutating func slow(_ number: Int, byMilliseconds delay: Int) throws(ClusterFailure) {
+        _ = try node(number)
+        for index in nodes.indices where nodes[index].number == number { nodes[index].delayMilliseconds = delay }
+    }
+
+    /// Longer delays only make nodes count as down.
+    package static let maximumDelayMilliseconds = 10_000
 
     /// The default datacenter of a node, which tutorials also use for their first keyspace.
     package static let defaultDatacenter = "datacenter1"
@@ -183,6 +206,7 @@ package struct ClusterPlan: Report {
         self.name = try record.text("name")
         self.settings = try record.texts("settings")
         self.nextNumber = try record.integer("next_number")
+        self.distanceMilliseconds = try ClusterPlan.delay(record, "distance_ms")
         var ports = ClusterPorts()
         ports.native = try ClusterPlan.port(record, "native_port")
         ports.internode = try ClusterPlan.port(record, "internode_port")
@@ -194,7 +218,10 @@ package struct ClusterPlan: Report {
             guard number > (nodes.last?.number ?? 0), number < nextNumber, number <= ClusterPlan.maximumNodeCount else {
                 throw MalformedReport("The numbers of the nodes are not ascending.")
             }
-            nodes.append(Node(number: number, datacenter: try entry.text("datacenter"), rack: try entry.text("rack")))
+            nodes.append(
+                Node(
+                    number: number, datacenter: try entry.text("datacenter"), rack: try entry.text("rack"),
+                    delayMilliseconds: try ClusterPlan.delay(entry, "delay_ms")))
         }
     }
 
@@ -203,14 +230,23 @@ package struct ClusterPlan: Report {
             "name": .string(name), "native_port": .integer(Int(ports.native)),
             "internode_port": .integer(Int(ports.internode)), "admin_port": .integer(Int(ports.admin)),
             "settings": .texts(settings), "next_number": .integer(nextNumber),
+            "distance_ms": .integer(distanceMilliseconds),
             "nodes": .array(
                 nodes.map { node in
                     .record([
                         "number": .integer(node.number), "datacenter": .string(node.datacenter),
-                        "rack": .string(node.rack),
+                        "rack": .string(node.rack), "delay_ms": .integer(node.delayMilliseconds),
                     ])
                 }),
         ])
+    }
+
+    private static func delay(_ record: JSONRecord, _ name: String) throws(MalformedReport) -> Int {
+        guard case let delay = try record.optionalInteger(name) ?? 0, (0...maximumDelayMilliseconds).contains(delay)
+        else {
+            throw MalformedReport("The field \"\(name)\" is not a valid delay.")
+        }
+        return delay
     }
 
     private static func port(_ record: JSONRecord, _ name: String) throws(MalformedReport) -> UInt16 {

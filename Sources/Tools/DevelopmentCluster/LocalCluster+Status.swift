@@ -22,6 +22,7 @@ package struct ClusterStatus: Report {
         package var rack: String
         package var process: Int?
         package var state: State
+        package var delayMilliseconds: Int = 0
 
         package init(
             number: Int, address: String, port: Int, datacenter: String, rack: String, process: Int?, state: State
@@ -44,28 +45,37 @@ package struct ClusterStatus: Report {
                 number: try record.integer("number"), address: try record.text("address"),
                 port: try record.integer("native_port"), datacenter: try record.text("datacenter"),
                 rack: try record.text("rack"), process: try record.optionalInteger("process"), state: state)
+            delayMilliseconds = try record.optionalInteger("delay_ms") ?? 0
         }
 
         package var json: JSONValue {
             .record([
                 "number": .integer(number), "address": .string(address), "native_port": .integer(port),
                 "datacenter": .string(datacenter), "rack": .string(rack), "process": .optional(process),
-                "state": .string(state.rawValue),
+                "state": .string(state.rawValue), "delay_ms": .integer(delayMilliseconds),
             ])
         }
     }
 
     package var nodes: [Node]
+    /// The time that is added to a round trip between datacenters.
+    package var distanceMilliseconds: Int
 
-    package init(nodes: [Node]) {
+    package init(nodes: [Node], distanceMilliseconds: Int = 0) {
+        self.distanceMilliseconds = distanceMilliseconds
         self.nodes = nodes
     }
 
     package init(json: JSONValue) throws(MalformedReport) {
-        self.init(nodes: try JSONRecord(json).reports("nodes", of: Node.self))
+        let record = try JSONRecord(json)
+        self.init(
+            nodes: try record.reports("nodes", of: Node.self),
+            distanceMilliseconds: try record.optionalInteger("distance_ms") ?? 0)
     }
 
-    package var json: JSONValue { .record(["nodes": .array(nodes.map(\.json))]) }
+    package var json: JSONValue {
+        .record(["nodes": .array(nodes.map(\.json)), "distance_ms": .integer(distanceMilliseconds)])
+    }
 
     package var jsonText: String { json.indentedText + "\n" }
 
@@ -77,7 +87,13 @@ package struct ClusterStatus: Report {
                 String(node.number), node.state.rawValue, "\(node.address):\(node.port)", node.datacenter, node.rack,
                 node.process.map { String($0) } ?? "-")
         }
-        return table.text()
+        let slow: [String] = nodes.filter { $0.delayMilliseconds > 0 }.map {
+            "Node \($0.number) delays its messages to peers by \($0.delayMilliseconds) ms.\n"
+        }
+        let distance: String =
+            distanceMilliseconds > 0
+            ? "A round trip between datacenters takes \(distanceMilliseconds) ms longer.\n" : ""
+        return table.text() + slow.joined() + distance
     }
 }
 
@@ -118,7 +134,8 @@ extension LocalCluster {
                     datacenter: node.datacenter, rack: node.rack, process: process.map { Int($0.processID) },
                     state: state)
             )
+            nodes[nodes.count - 1].delayMilliseconds = node.delayMilliseconds
         }
-        return ClusterStatus(nodes: nodes)
+        return ClusterStatus(nodes: nodes, distanceMilliseconds: plan.distanceMilliseconds)
     }
 }

@@ -331,7 +331,7 @@ package struct LocalCluster: Sendable {
         }
     }
 
-    private func store(_ plan: ClusterPlan) async throws(ClusterFailure) {
+    func store(_ plan: ClusterPlan) async throws(ClusterFailure) {
         let bytes = Array((plan.json.indentedText + "\n").utf8)
         try await SmallFile.attempt { () async throws(DiskError) in
             try await SmallFile.write(bytes, to: planFile, host.disk)

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DevelopmentCluster
+import NodeCore
 import SystemHost
 
 /// `martlet cluster`: a whole cluster on this machine, for development.
@@ -13,7 +14,8 @@ struct ClusterCommand: AsyncParsableCommand {
             """,
         subcommands: [
             ClusterUp.self, ClusterStatusCommand.self, ClusterKill.self, ClusterStop.self, ClusterStart.self,
-            ClusterAdd.self, ClusterRemove.self, ClusterDown.self, ClusterDestroy.self,
+            ClusterAdd.self, ClusterRemove.self, ClusterSlow.self, ClusterDelay.self, ClusterDown.self,
+            ClusterDestroy.self,
         ])
 }
 
@@ -226,6 +228,43 @@ struct ClusterRemove: AsyncParsableCommand {
 
     func run() async throws {
         try await folder.run { try await $0.remove(nodes.numbers) }
+    }
+}
+
+/// Parses a delay such as `80ms`, and returns its milliseconds.
+private func delayMilliseconds(_ text: String) throws -> Int {
+    guard let nanoseconds = text == "0" ? 0 : SettingText.duration(text), nanoseconds.isMultiple(of: 1_000_000),
+        (0...Int64(ClusterPlan.maximumDelayMilliseconds)).contains(nanoseconds / 1_000_000)
+    else { throw ValidationError("A delay is a whole number of milliseconds with its unit, from 0ms to 10s.") }
+    return Int(nanoseconds / 1_000_000)
+}
+
+struct ClusterSlow: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "slow", abstract: "Make nodes slow, by delaying their messages to other nodes.")
+
+    @OptionGroup var folder: ClusterFolder
+    @OptionGroup var nodes: ClusterNodes
+    @Option(
+        help: ArgumentHelp("The delay; 0ms ends it. (default: 200ms)", valueName: "delay"), transform: delayMilliseconds
+    )
+    var by: Int?
+
+    func run() async throws {
+        try await folder.run { try await $0.slow(nodes.numbers, byMilliseconds: by ?? 200) }
+    }
+}
+
+struct ClusterDelay: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "delay", abstract: "Delay the link between datacenters.")
+
+    @OptionGroup var folder: ClusterFolder
+    @Argument(help: "The time to add to a round trip, such as 80ms; 0ms ends the delay.", transform: delayMilliseconds)
+    var roundTrip: Int
+
+    func run() async throws {
+        try await folder.run { try await $0.separateDatacenters(byMilliseconds: roundTrip) }
     }
 }
 
