@@ -67,7 +67,7 @@ struct SimulateCommand: ParsableCommand {
     @Flag(help: "Takes backups and archives writes under faults, restores them, and checks the restored tables.")
     var backups: Bool = false
 
-    @Flag(help: "Prints how often each rare branch has run, after every fifty seeds and at the end.")
+    @Flag(help: "Prints how often each rare branch has run, after every twenty seeds and at the end.")
     var branches: Bool = false
 
     @Flag(help: "Keeps one fault in place under steady load, and checks errors, latency and throughput.")
@@ -228,7 +228,7 @@ struct SimulateCommand: ParsableCommand {
     }
 
     /// The number of seeds per process is limited, because the nodes' unfinished tasks leak when a world ends.
-    private static let seedsPerProcess: UInt64 = 50
+    private static let seedsPerProcess: UInt64 = 20
     /// An environment variable that is set if a seed failed in an earlier process.
     private static let failureVariable = "MARTLET_SIMULATION_FAILED"
 

@@ -71,6 +71,8 @@ final class PullControl: Sendable {
         }
     }
 
+    var receivedByteCount: Int { progress.reduce(0) { $0 + $1.byteCount } }
+
     /// Sorted by peer.
     var progress: [StreamProgress] {
         peers.withLock { $0.values.sorted { $0.peer < $1.peer } }

@@ -309,7 +309,7 @@ package final class StreamReceiver: Sendable {
         guard let control = state.withLock({ $0.ended + $0.running }).last(where: { $0.id == id }) else {
             return StreamVolume()
         }
-        let received: Int = control.progress.reduce(0) { $0 + $1.byteCount }
+        let received: Int = control.receivedByteCount
         return control.pieces.withLock { $0.volume(receivedByteCount: received) }
     }
 
@@ -355,10 +355,11 @@ package final class StreamReceiver: Sendable {
             }
             for piece in try await skips(pull, table) ? [] : pieces {
                 control.pieces.withLock { $0.begunByteCount += byteCount }
+                let received: Int = control.receivedByteCount
                 try await fetch(piece, of: table, for: part, pull.firstGoal, control, loop)
                 control.pieces.withLock { $0.finishedByteCount += byteCount }
-                // Comparing a small table again costs less than an edit of every manifest.
-                guard byteCount >= minimum / 4 else { continue }
+                // Comparing a small table again costs less than an edit of every manifest. An estimate can miss large rows.
+                guard max(byteCount, control.receivedByteCount - received) >= minimum / 4 else { continue }
                 try await saveWatermarks()
                 try await engine.noteFetched(piece, of: table, sources: part.sourceFingerprint(in: pull.id))
             }

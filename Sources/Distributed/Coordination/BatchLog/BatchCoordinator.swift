@@ -169,10 +169,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         send: @escaping (NodeID) -> Bool
     ) throws(CoordinationFailure) -> SpareTimer {
         let (healthy, slow): ([NodeID], [NodeID]) = try candidates(level)
-        // With a single entry, a backup would lack the batch while that node is down. This node can hold the second.
-        let isLocalUsable: Bool =
-            healthy != [view.local] && localMember?.state.isStaying == true && view.localHealth == .healthy
-        var untried = ArraySlice((healthy + (isLocalUsable ? [view.local] : [])).filter { !lost.contains($0) })
+        var untried = ArraySlice((healthy + slow).filter { !lost.contains($0) })
         func startNext() -> Bool {
             while let node = untried.popFirst() {
                 guard send(node) else { continue }
@@ -181,14 +178,15 @@ package final class BatchCoordinator: @unchecked Sendable {
             }
             return false
         }
-        while collector.endpoints.count < BatchlogEndpoints.count, startNext() {}
-        untried += slow.filter { !lost.contains($0) }
+        // The first entry must outlive this node, unless there is no other.
+        guard startNext() else { throw .unavailable(.one, required: 1, alive: 0) }
+        // With a single entry, a backup would lack the batch while that node is down. This node can hold the second.
+        if healthy != [view.local], localMember?.state.isStaying == true, view.localHealth == .healthy {
+            untried.insert(view.local, at: untried.firstIndex(where: slow.contains) ?? untried.endIndex)
+        }
         while collector.endpoints.count < BatchlogEndpoints.count, let next = untried.first,
-            view.lags(of: [next] + healthy)[0] < PeerCondition.farBehindNanoseconds, startNext()
+            !slow.contains(next) || view.lags(of: [next] + healthy)[0] < PeerCondition.farBehindNanoseconds, startNext()
         {}
-        // The entry must outlive this node if another can hold it at all.
-        if healthy != [view.local], collector.endpoints.allSatisfy({ $0 == view.local }) { _ = startNext() }
-        guard !collector.endpoints.isEmpty else { throw .unavailable(.one, required: 1, alive: 0) }
         collector.expectedCount = collector.endpoints.count
         view.spares.earn()
         return SpareTimer(on: loop) { [view] in

@@ -49,6 +49,14 @@ package struct PaxosAcceptor: Sendable {
     /// Whether a ballot is high enough for the state's floor. Tests inject a wrong rule to see it detected.
     private let isAcceptable: @Sendable (_ ballot: Ballot, _ floor: Ballot) -> Bool
 
+    /// Whether a test has injected a wrong rule, which the checkers must find without the help of an assertion.
+    var isFaulty: Bool {
+        #if PLANTS
+        if InjectedBug.isEnabled(.acceptOlderBallot) { return true }
+        #endif
+        return isAcceptable(Ballot(microseconds: 1, tie: 0), Ballot(microseconds: 2, tie: 0))
+    }
+
     package init(isAcceptable: @escaping @Sendable (Ballot, Ballot) -> Bool = { $0 >= $1 }) {
         self.isAcceptable = isAcceptable
     }

@@ -441,7 +441,7 @@ package final class PaxosReplica: @unchecked Sendable {
     ) async throws(ReplicaError) -> LogPosition {
         // The response depends on the stored state, which may not be durable yet.
         invariant(locks.isHeld(Token(ofKey: key.span.bytes)), "Paxos state changes under its partition's lock")
-        invariant(state.floor >= stored.state.floor, "a promise never falls")
+        invariant(state.floor >= stored.state.floor || acceptor.isFaulty, "a promise never falls")
         invariant(
             state.committed?.ballot ?? .none >= stored.state.committed?.ballot ?? .none,
             "a decision gives way only to a later one")

@@ -94,7 +94,7 @@ extension ShardMessages {
             counter.counts.lateResponses &+= 1
             return
         }
-        if removed.kind != .untimed, let link = links[requestLink] {
+        if let link = links[requestLink], removed.kind != .untimed || link.condition.isSilent {
             noteAnswer(to: removed, over: link, isRefusal: header.isFailure)
         }
         guard let payload = header.isTraced ? extractTraceEvents(of: body, for: removed.receiver) : body else {

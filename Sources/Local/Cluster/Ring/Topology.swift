@@ -165,7 +165,11 @@ package final class Topology: Sendable {
 
     private func makePlacement(_ key: PlacementKey, _ projectedRings: inout PendingRings) -> Placement {
         let rule: PlacementRule = rule(for: key.strategy)
-        let areRenamings: Bool = projectedRings.effects.allSatisfy(isRenaming)
+        let areRenamings: Bool =
+            switch rule {
+            case .next, .perDatacenter: projectedRings.effects.allSatisfy(isRenaming)
+            case .all, .only: false
+            }
         let rings: [TokenRing] = (areRenamings ? [0] : projectedRings.writeMasks).map { projectedRings.ring($0) }
         let ends: [Token] = Topology.ends(rings, projectedRings.effects.map(\.handedOver))
         var known: [PlacedNodes: ReplicaSet] = [:]

@@ -59,7 +59,7 @@ struct SnapshotCopies {
         // Only a command, or a table that is too deep, justifies the space that writes would have had.
         let isNeeded: Bool =
             !isAutomatic || OverlapSet.depth(files.map(\.entry.tokens)) >= PendingCompactions.urgentDepth
-        try await reserve(for: reservation, files) { isNeeded ? $0.growthByteCount : $0.duplicableByteCount }
+        try await reserve(for: reservation, files) { [self] in isNeeded ? limit(at: $0) : $0.duplicableByteCount }
     }
 
     /// Reserves more before a piece if a snapshot has been taken since the start, or the inputs had less garbage than expected.
@@ -77,7 +77,12 @@ struct SnapshotCopies {
         if reservation == nil { reservedByteCount = max(0, compaction.heldByteCount) }
         try await reserve(
             atLeast: compaction.heldByteCount - compaction.freeableByteCount, for: reservation, unfinished
-        ) { $0.growthByteCount }
+        ) { [self] in limit(at: $0) }
+    }
+
+    /// No automatic compaction takes the last space of writes at once.
+    private func limit(at balance: DiskBalance) -> Int {
+        isAutomatic ? max(balance.duplicableByteCount, balance.growthByteCount / 2) : balance.growthByteCount
     }
 
     private mutating func reserve(

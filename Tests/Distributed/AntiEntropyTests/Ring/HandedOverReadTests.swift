@@ -45,7 +45,7 @@ import Testing
             #expect(try await owner.own(key) == "seen")
             test.kill(0)
             #expect(try await node.read(key, .one) == "seen")
-            await PaxosCoordinatorTests.expect(.unavailable(.quorum, required: 2, alive: 1)) {
+            await PaxosCoordinatorTests.expect(.unavailable(.quorum, required: 1, alive: 0)) {
                 _ = try await node.read(key, .quorum)
             }
         }

@@ -117,16 +117,21 @@ import Testing
         }
     }
 
-    @Test func keepersThatDoNotAnswerAreATimeOutOfTheBatchLog() throws {
+    @Test func aSpareStandsInForOneEndpointThatDoesNotAnswerButNotForTwo() throws {
         let test = CoordinatedWorld(seed: 6)
         try test.run { test in
             let node = try #require(test.nodes[0])
             try await node.writeBatch(BatchTests.values(2, "x"), at: test.time, .all)
-            test.world.network.split([test.machines[0]], from: [test.machines[1]])
+            test.world.network.split([test.machines[0]], from: [test.machines[1], test.machines[2]])
             await CounterTests.expect(.writeTimedOut(.batchLog, .two, received: 1, required: 2)) {
                 try await node.writeBatch(
                     BatchTests.values(2, "y"), at: test.time, .one, timeoutMilliseconds: 500)
             }
+            #expect(try await node.own("k0") == "x")
+            test.world.network.healAll()
+            await test.pause(.seconds(30))
+            test.world.network.split([test.machines[0]], from: [test.machines[1]])
+            try await node.writeBatch(BatchTests.values(2, "x"), at: test.time, .one, timeoutMilliseconds: 500)
             #expect(try await node.own("k0") == "x")
         }
     }

@@ -85,7 +85,7 @@ import Testing
         cluster.world.network.split([cluster.machines[0]], from: [cluster.machines[1], cluster.machines[2]])
         #expect(
             cluster.refusal(ClusterBatchTests.batch, .one)
-                == .writeTimeout(.batchLog, .two, received: 0, required: 2))
+                == .writeTimeout(.batchLog, .two, received: 1, required: 2), "The coordinator itself is the spare.")
     }
 
     // MARK: TRUNCATE

@@ -215,6 +215,7 @@ import Testing
             _ = await nodes.send(from: 0, to: 1, [7], tag: 5, collector)
             await collector.wait(5)
             #expect(collector.replies[5] == [7])
+            await nodes.pause(.milliseconds(60))
             #expect(await !nodes.onLoop(0, shard) { $0.isSilent(peer) })
         }
     }

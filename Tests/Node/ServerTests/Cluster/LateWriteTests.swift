@@ -86,10 +86,13 @@ import Testing
             var slow = LinkBehavior()
             slow.latency = SimulatedLatency(minimum: .milliseconds(1_500), maximum: .milliseconds(1_500))
             cluster.world.network.setLink(from: cluster.nodes[0].machine, to: cluster.nodes[2].machine, slow)
+            // Otherwise the coordinator would stand in for the slow endpoint.
+            cluster.nodes[0].machine.disk.faults.isHung = true
             let error = await #expect(throws: CQLError.self) {
                 try await cluster.execute(
                     "BEGIN BATCH \(Self.insert); INSERT INTO k.t (id, c) VALUES (2, 2); APPLY BATCH")
             }
+            cluster.nodes[0].machine.disk.faults.isHung = false
             #expect(String(describing: error).contains("Operation timed out"))
             try await cluster.execute("TRUNCATE k.t", at: 1)
             try await Self.deliverLateWrites(cluster)
@@ -102,10 +105,13 @@ import Testing
             var slow = LinkBehavior()
             slow.latency = SimulatedLatency(minimum: .milliseconds(1_500), maximum: .milliseconds(1_500))
             cluster.world.network.setLink(from: cluster.nodes[0].machine, to: cluster.nodes[2].machine, slow)
+            // Otherwise the coordinator would stand in for the slow endpoint.
+            cluster.nodes[0].machine.disk.faults.isHung = true
             let error = await #expect(throws: CQLError.self) {
                 try await cluster.execute(
                     "BEGIN BATCH \(Self.insert); INSERT INTO k.t (id, c) VALUES (2, 2); APPLY BATCH")
             }
+            cluster.nodes[0].machine.disk.faults.isHung = false
             #expect(String(describing: error).contains("Operation timed out"))
             try await cluster.letTimePass(.milliseconds(1_800))
             async let truncated: [String] = cluster.execute("TRUNCATE k.t")

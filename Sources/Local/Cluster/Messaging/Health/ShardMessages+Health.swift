@@ -54,6 +54,7 @@ extension ShardMessages {
         if InjectedBug.isEnabled(.ignoreMissingAnswers), now &- request.sentNanoseconds > 5_000_000 { return }
         #endif
         link.times.addAnswer(kind, after: waitNanoseconds(since: request.sentNanoseconds))
+        if sampling.timer == nil { reportLater() }
     }
 
     /// Records how long this node's own commit log took for a write that was also sent to other replicas.
