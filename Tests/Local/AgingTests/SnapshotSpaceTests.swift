@@ -155,7 +155,8 @@ import Testing
                 try await node.host.time.sleep(for: .seconds(1_800))
             }
             #expect(node.engine.health.count(of: .refusal) == 0)
-            #expect(try await node.engine.ledger.measure().freeByteCount > 12 << 20)
+            let balance = try await node.engine.ledger.measure()
+            #expect(balance.tableByteCount < 75 << 20, "50 MiB are live, and 41 were overwritten: \(balance)")
         }
     }
 
@@ -173,6 +174,21 @@ import Testing
             try await node.engine.compact(table: id)
             try await node.host.time.sleep(for: .seconds(60))
             #expect(try await node.engine.ledger.measure().freeByteCount > 40 << 20)
+        }
+    }
+
+    @Test func aCommandIsNotRefusedByAnOldSurvey() throws {
+        try TightDiskTests.run(shardCount: 1, diskByteCount: 48 << 20) { node in
+            let table = try #require(node.engine.shards[0].table(node.definition.id))
+            try await node.engine.setAutoCompactionEnabled(false, tables: [table.id])
+            for key in 0..<1_700 { try await node.write(key) }
+            try await node.engine.compact(table: table.id)
+            for key in 100..<1_700 { try await node.write(key, deletes: true) }
+            try await node.engine.snapshot(named: "nightly")
+            table.compaction.garbage = GarbageEstimate(
+                table.sstables.map(table.candidate), share: 0, table.compactionContext)
+            try await node.engine.compact(table: table.id)
+            #expect(table.sstableByteCount < 3 << 20)
         }
     }
 

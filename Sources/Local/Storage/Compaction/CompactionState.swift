@@ -27,8 +27,8 @@ struct CompactionState {
     var keptBySnapshots: Set<UInt64> = [] {
         didSet { invalidateRequests() }
     }
-    /// How often such copies were refused, and the space that the last ones needed.
-    var refusedCopies: (count: Int, byteCount: Int) = (0, 0)
+    /// How often such copies were refused, and the space and the garbage of the last ones.
+    var refusedCopies: (count: Int, byteCount: Int, garbageShare: Double) = (0, 0, 0)
     /// Exists while `garbagecollect` runs.
     weak var tombstones: TombstoneCache?
     /// See `CompactionContext.idleCreditByteCount`.

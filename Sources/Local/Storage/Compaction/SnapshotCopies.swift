@@ -39,13 +39,14 @@ struct SnapshotCopies {
             let indexFactor: Double = Double(table.byteCountWithIndexes(of: file)) / Double(max(1, file.byteCount))
             return Input(generation: file.generation, byteCount: Int(Double(size) * indexFactor))
         }
-        if table.compaction.hasSurveyed(files.map(\.generation)), let known = table.compaction.garbage {
+        // A command measures again before it is refused, because rows may have expired since.
+        if isAutomatic, table.compaction.hasSurveyed(files.map(\.generation)), let known = table.compaction.garbage {
             garbageShare = Double(known.garbageByteCount) / Double(max(1, known.byteCount))
         }
         kept = try await KeptFiles(table: table).generations(among: healthy)
     }
 
-    fileprivate var keptByteCount: Int { inputs.reduce(0) { kept.contains($1.generation) ? $0 + $1.byteCount : $0 } }
+    private var keptByteCount: Int { inputs.reduce(0) { kept.contains($1.generation) ? $0 + $1.byteCount : $0 } }
 
     /// The expected loss of free space: the size of the kept SSTables, less the garbage of all.
     var lastingByteCount: Int {
@@ -56,10 +57,8 @@ struct SnapshotCopies {
     ///
     /// - Parameter reservation: the turn to reserve them for, or nil to only check.
     mutating func admit(_ files: [LiveSSTable], for reservation: DiskReservation?) async throws(StorageError) {
-        // Only a command, or a table that is too deep, justifies the space that writes would have had.
-        let isNeeded: Bool =
-            !isAutomatic || OverlapSet.depth(files.map(\.entry.tokens)) >= PendingCompactions.urgentDepth
-        try await reserve(for: reservation, files) { [self] in isNeeded ? limit(at: $0) : $0.duplicableByteCount }
+        let isDeep: Bool = OverlapSet.depth(files.map(\.entry.tokens)) >= PendingCompactions.urgentDepth
+        try await reserve(for: reservation, files, isUrgent: isDeep)
     }
 
     /// Reserves more before a piece if a snapshot has been taken since the start, or the inputs had less garbage than expected.
@@ -76,21 +75,30 @@ struct SnapshotCopies {
         // A compaction that needs little space at a time has no reservation. The disk shows what it has taken.
         if reservation == nil { reservedByteCount = max(0, compaction.heldByteCount) }
         try await reserve(
-            atLeast: compaction.heldByteCount - compaction.freeableByteCount, for: reservation, unfinished
-        ) { [self] in limit(at: $0) }
+            atLeast: compaction.heldByteCount - compaction.freeableByteCount, for: reservation, unfinished,
+            isUrgent: true)
     }
 
-    /// No automatic compaction takes the last space of writes at once.
-    private func limit(at balance: DiskBalance) -> Int {
-        isAutomatic ? max(balance.duplicableByteCount, balance.growthByteCount / 2) : balance.growthByteCount
+    /// Only a command may take all space of writes. The removal of much garbage comes close, because its space returns with
+    /// the next snapshot, and the disk would otherwise fill for good.
+    private func limit(at balance: DiskBalance, isUrgent: Bool) -> Int {
+        guard isAutomatic else { return balance.growthByteCount }
+        let removesGarbage: Bool = garbageShare ?? 0 >= 1.0 / 8
+        return max(
+            balance.duplicableByteCount, isUrgent ? balance.growthByteCount / 2 : .min,
+            removesGarbage ? balance.growthByteCount - balance.diskByteCount / 32 : .min)
     }
 
     private mutating func reserve(
-        atLeast certain: Int = 0, for reservation: DiskReservation?, _ files: [LiveSSTable],
-        within limit: (DiskBalance) -> Int
+        atLeast certain: Int = 0, for reservation: DiskReservation?, _ files: [LiveSSTable], isUrgent: Bool
     ) async throws(StorageError) {
         while case let added = max(certain, lastingByteCount) - reservedByteCount, added > 0 {
-            let balance: DiskBalance = try await shard.ledger.measure()
+            // Only a command is worth the loss of safety snapshots.
+            let evicts: Bool = !isAutomatic && garbageShare != nil
+            let balance: DiskBalance =
+                evicts
+                ? try await shard.balance(needing: added, of: \.growthByteCount) : try await shard.ledger.measure()
+            let limit: (DiskBalance) -> Int = { [self] in self.limit(at: $0, isUrgent: isUrgent) }
             let available: Int? =
                 if let reservation {
                     shard.ledger.addLasting(added, to: reservation, within: limit, at: balance)
@@ -116,8 +124,9 @@ struct SnapshotCopies {
     func refusal(of files: [LiveSSTable], needing needed: Int, available: Int) async throws(StorageError)
         -> StorageError
     {
+        // Nobody reads the error of an automatic compaction, and the search is expensive.
         let keeper: String? =
-            if let file = files.first(where: { kept.contains($0.generation) }) {
+            if !isAutomatic, let file = files.first(where: { kept.contains($0.generation) }) {
                 try await KeptFiles(table: table).keeper(of: file)
             } else { nil }
         let error: StorageError = .outOfSpace(
@@ -126,7 +135,7 @@ struct SnapshotCopies {
                 + "or backup, or add space")
         if isAutomatic {
             table.compaction.keptBySnapshots.formUnion(kept)
-            table.compaction.refusedCopies = (table.compaction.refusedCopies.count + 1, needed)
+            table.compaction.refusedCopies = (table.compaction.refusedCopies.count + 1, needed, garbageShare ?? 0)
         }
         return error
     }
@@ -143,8 +152,11 @@ struct SnapshotCopies {
         do throws(StorageError) {
             let spared: [UInt64] = table.compaction.keptBySnapshots.sorted()
             let current: Set<UInt64> = try await KeptFiles(table: table).generations(among: table.sstables(spared))
+            var refused: SnapshotCopies = self
+            (refused.isAutomatic, refused.garbageShare) = (true, table.compaction.refusedCopies.garbageShare)
+            let available: Int = refused.limit(at: try await shard.ledger.measure(), isUrgent: false)
             let isOver: Bool =
-                try await table.compaction.refusedCopies.byteCount <= shard.ledger.measure().duplicableByteCount
+                table.compaction.refusedCopies.byteCount <= available
                 || table.readDepth >= PendingCompactions.urgentDepth
             let released: [UInt64] = spared.filter { isOver || !current.contains($0) }
             table.compaction.keptBySnapshots.subtract(released)
@@ -164,30 +176,53 @@ extension StorageEngine {
     ///   - merges: whether the command removes the garbage that only other SSTables reveal.
     ///   - choose: returns the SSTables of a shard that the command rewrites.
     func checkSnapshotCopies(
-        of id: UUID, merges: Bool,
+        of ids: [UUID], merges: Bool,
         choosing choose: @escaping @Sendable (TableStore) async throws(StorageError) -> [LiveSSTable] = {
             (table) throws(StorageError) in table.compactable
         }
     ) async throws(StorageError) {
-        var (needed, available): (Int, Int) = (0, 0)
+        var needed: Int = 0
         for surveys in merges ? [false, true] : [false] {
             needed = try await fromEachShardAsync("find kept SSTables") { (shard) throws(StorageError) -> Int in
-                guard let table = shard.table(id) else { return 0 }
-                if surveys { try await shard.maintenance.flusher.flush(table) }
-                let files: [LiveSSTable] = try await choose(table)
-                var copies: SnapshotCopies = try await SnapshotCopies(of: files, in: table, isAutomatic: false)
-                if surveys, !copies.kept.isEmpty { try await copies.survey(files) }
-                return surveys ? copies.lastingByteCount : copies.keptByteCount
+                var sum: Int = 0
+                for table in ids.compactMap(shard.table) {
+                    if surveys { try await shard.maintenance.flusher.flush(table) }
+                    let files: [LiveSSTable] = try await choose(table)
+                    var copies: SnapshotCopies = try await SnapshotCopies(of: files, in: table, isAutomatic: false)
+                    if surveys, !copies.kept.isEmpty { try await copies.survey(files) }
+                    sum += copies.lastingByteCount
+                }
+                return sum
             }.reduce(0, +)
             if needed == 0 { return }
-            available = try await ledger.measure().growthByteCount
-            if needed <= available { return }
+            if try await needed <= ledger.measure().growthByteCount { return }
         }
-        try await onEachShard("find a snapshot") { [needed, available] (shard) throws(StorageError) in
-            guard let table = shard.table(id) else { return }
-            let files: [LiveSSTable] = try await choose(table)
-            let copies: SnapshotCopies = try await SnapshotCopies(of: files, in: table, isAutomatic: false)
-            if !copies.kept.isEmpty { throw try await copies.refusal(of: files, needing: needed, available: available) }
+        try await SnapshotCopies.refuse(ids, in: self, needing: needed, choosing: choose)
+    }
+}
+
+extension SnapshotCopies {
+    /// Names a snapshot in the error of a command, unless the removal of safety snapshots makes enough room.
+    fileprivate static func refuse(
+        _ ids: [UUID], in engine: StorageEngine, needing needed: Int,
+        choosing choose: @escaping @Sendable (TableStore) async throws(StorageError) -> [LiveSSTable]
+    ) async throws(StorageError) {
+        let first: ShardStore = engine.shards[0]
+        let available: Int = try await LoopCall<Int>("make room", on: first.loop, of: engine.host) {
+            () throws(StorageError) in
+            try await first.balance(needing: needed, of: \.growthByteCount).growthByteCount
+        }.value()
+        if needed <= available { return }
+        // One shard after another, so that only one searches the snapshots.
+        for shard in engine.shards {
+            try await LoopCall<Void>("find a snapshot", on: shard.loop, of: engine.host) { () throws(StorageError) in
+                for table in ids.compactMap(shard.table) {
+                    let files: [LiveSSTable] = try await choose(table)
+                    let copies: SnapshotCopies = try await SnapshotCopies(of: files, in: table, isAutomatic: false)
+                    if copies.kept.isEmpty { continue }
+                    throw try await copies.refusal(of: files, needing: needed, available: available)
+                }
+            }.value()
         }
     }
 }

@@ -38,7 +38,7 @@ extension StorageEngine {
 
     /// On each shard, compacts together the table's SSTables that have partitions in a token range.
     package func compact(table id: UUID, tokens: ClosedRange<Token>) async throws(StorageError) {
-        try await checkSnapshotCopies(of: id, merges: true) { (table) throws(StorageError) in
+        try await checkSnapshotCopies(of: [id], merges: true) { (table) throws(StorageError) in
             try await table.sstables(withPartitionsIn: tokens)
         }
         try await onEachShard("compact a range") { (shard) throws(StorageError) in
@@ -78,7 +78,7 @@ extension StorageEngine {
 
     /// Compacts all SSTables of a table, removing overwritten and deleted data. Time windows stay apart.
     package func collectGarbage(table id: UUID) async throws(StorageError) {
-        try await checkSnapshotCopies(of: id, merges: true)
+        try await checkSnapshotCopies(of: [id], merges: true)
         try await onEachShard("collect garbage") { (shard) throws(StorageError) in
             if let table = shard.table(id) { try await shard.maintenance.compactor.collectGarbage(of: table) }
         }
@@ -93,7 +93,7 @@ extension StorageEngine {
     package func rewrite(
         table id: UUID, onlyOlderFormats: Bool, as kind: CompactionKind
     ) async throws(StorageError) -> Int {
-        try await checkSnapshotCopies(of: id, merges: false) { (table) throws(StorageError) in
+        try await checkSnapshotCopies(of: [id], merges: false) { (table) throws(StorageError) in
             table.compactable.filter {
                 !onlyOlderFormats || $0.table.isOlder(than: table.shard.directory.sstableFormat)
             }

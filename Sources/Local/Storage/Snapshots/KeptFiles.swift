@@ -27,9 +27,9 @@ struct KeptFiles {
                 linked.contains { table.shard.shares($0.file) } ? try await links(in: folders(except: safety)) : [:]
             return Set(
                 linked.filter { file, identity in
-                    table.shard.shares(file)
-                        ? lasting[identity.inode] != nil
-                        : identity.linkCount > 1 + (evictable[identity.inode]?.count ?? 0)
+                    let own: Int = table.shard.shares(file) ? table.shard.slices.count : 1
+                    return identity.linkCount > own + (evictable[identity.inode]?.count ?? 0)
+                        || lasting[identity.inode] != nil
                 }.map(\.file.generation))
         } catch {
             throw StorageError(error)
@@ -40,12 +40,16 @@ struct KeptFiles {
         try await !generations(among: [file]).isEmpty
     }
 
-    /// Names what keeps an SSTable, for an error message. It examines every file of the table's snapshots.
+    /// Names what keeps an SSTable, for an error message. It may examine every file of the table's snapshots.
     func keeper(of file: LiveSSTable) async throws(StorageError) -> String {
         do throws(DiskError) {
-            let lasting: [UInt64: [String]] = try await links(in: folders(except: safetyFolders()))
-            return try await disk.identity(of: file.table.path).flatMap { lasting[$0.inode]?.first }
-                ?? "another hard link to \(file.table.path)"
+            if let inode = try await disk.identity(of: file.table.path)?.inode {
+                for folder in try await folders(except: safetyFolders())
+                where try await links(in: [folder])[inode] != nil {
+                    return folder
+                }
+            }
+            return "another hard link to \(file.table.path)"
         } catch {
             throw StorageError(error)
         }

@@ -21,12 +21,14 @@ extension SSTableRoutes {
                 operation.note("snapshot \(snapshotName)")
                 try await engine.snapshot(named: snapshotName, tables: tables.map(\.id))
             }
-            for table in tables where snapshotName != nil {
-                do { try await engine.checkScrubFits(table: table.id) } catch {
+            if snapshotName != nil {
+                do { try await engine.checkScrubFits(tables: tables.map(\.id)) } catch {
                     // Nothing has been rewritten, so the snapshot protects nothing.
                     try await engine.remove(engine.snapshots().filter { $0.name == snapshotName })
-                    guard case StorageError.outOfSpace(let reason) = error else { throw error }
-                    throw StorageError.outOfSpace("\(reason); or scrub with --no-snapshot")
+                    guard case StorageError.outOfSpace = error else { throw error }
+                    throw StorageError.outOfSpace(
+                        "\(engine.options.dataDirectory): the snapshot before a scrub needs room for a second copy of the "
+                            + "tables; scrub fewer at once, or use --no-snapshot")
                 }
             }
             SSTableRoutes.follow(tables, of: engine, operation)
