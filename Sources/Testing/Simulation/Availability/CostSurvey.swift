@@ -30,8 +30,8 @@ package final class CostSurvey: @unchecked Sendable {
     private let cluster: SimulatedCluster
     private let client: SampleClient
 
-    /// Short enough for no speculative retry to be sent.
-    private static let stepNanoseconds: UInt64 = 1_000_000
+    /// Short enough for no speculative retry and no probe to be sent.
+    private static let stepNanoseconds: UInt64 = 200_000
 
     package init(_ layout: Layout) throws {
         self.layout = layout
@@ -48,6 +48,8 @@ package final class CostSurvey: @unchecked Sendable {
             // This opens the connections, and writes the rows that the first reads find.
             _ = await client.load(
                 through: coordinators, perSecond: 24, seconds: 1, isLocal: layout == .regionsAtLocalQuorum)
+            // The estimates of the peers' health decay meanwhile, which would cause probes.
+            try await cluster.clients.sleep(for: .seconds(20))
             let step: Duration = .nanoseconds(CostSurvey.stepNanoseconds)
             let trips: [SampleRequest: (steps: Int, bytes: Int)] = try await measure(link: step / 2, disk: .zero)
             let syncs: [SampleRequest: (steps: Int, bytes: Int)] = try await measure(link: .zero, disk: step)

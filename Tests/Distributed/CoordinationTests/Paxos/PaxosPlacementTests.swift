@@ -84,7 +84,7 @@ import Testing
         }
     }
 
-    @Test func aMajorityIsOneOfOwnersAndAllThatWillOwn() throws {
+    @Test func aMajorityOfTheOldAndOfTheNewOwnersIsNeeded() throws {
         try Self.run(seed: 2) { test in
             let key: String = try Self.key(test.replicas, from: 2)
             try await Self.tell(test, .joining, epoch: 2, [0, 1, 2, 3])
@@ -92,10 +92,10 @@ import Testing
             test.replicas.kill(1)
             #expect(try await test.change(key, through: node, .serial, .one) { _, _ in "x" }.written == "x")
             test.replicas.kill(2)
-            await PaxosCoordinatorTests.expect(.unavailable(.serial, required: 3, alive: 2)) {
+            await PaxosCoordinatorTests.expect(.unavailable(.serial, required: 2, alive: 1)) {
                 _ = try await test.change(key, through: node, .serial, .one) { _, _ in "y" }
             }
-            await PaxosCoordinatorTests.expect(.unavailable(.serial, required: 3, alive: 2)) {
+            await PaxosCoordinatorTests.expect(.unavailable(.serial, required: 2, alive: 1)) {
                 _ = try await test.serialRead(key, through: node)
             }
         }

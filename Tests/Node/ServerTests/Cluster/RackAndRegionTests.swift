@@ -34,7 +34,8 @@ import Testing
             try await nodes.alter("'east': 3, 'west': 3")
             try await nodes.settle()
             let crossed = try await Self.receivedByteCount(nodes, at: west, from: [0, 1, 2]) - before
-            #expect((3_000_000..<7_000_000).contains(crossed))
+            // The table has 6 MB. Gossip and the comparisons come on top.
+            #expect((3_000_000..<8_000_000).contains(crossed))
             try await nodes.kill(0, 1, 2, 3, 4)
             #expect(try await nodes.count("k.large", at: 5, .localOne) == 100)
         }
