@@ -1,7 +1,8 @@
 """Latency while one of three nodes is sick: faults.py MARTLET PLOT.svg [SETTING=VALUE…]
 
-Sends QUORUM reads, writes and logged batches through node 1 at a fixed rate, and applies one fault after another. Prints a line of
-JSON for each fault, and plots the p99 latency of each second. The hung disks need root, mkfs.ext4 and loop devices.
+Sends QUORUM reads, writes and logged batches through node 1 at a fixed rate, and applies one fault after another.
+Prints a line of JSON for each fault, and plots the p99 latency of each second. The hung disks need root, mkfs.ext4 and
+loop devices.
 """
 
 import contextlib
@@ -145,12 +146,15 @@ def own_disks(folder: pathlib.Path) -> Iterator[bool]:
         for node in "123":
             (folder / node).mkdir()
             image: str = f"{folder}/{node}.img"
-            commands: list[list[str]] = [["mkfs.ext4", "-q", image, "4G"], ["mount", "-o", "loop", image, f"{folder}/{node}"]]
+            commands: list[list[str]] = [
+                ["mkfs.ext4", "-q", image, "4G"],
+                ["mount", "-o", "loop", image, f"{folder}/{node}"],
+            ]
             if os.geteuid() != 0 or any(subprocess.run(one, stdout=subprocess.DEVNULL).returncode for one in commands):
                 print("The hung disks are skipped, because no loop device can be mounted.", file=sys.stderr)
                 yield False
                 return
-            mounts.callback(subprocess.run, ["umount", folder / node], check=True)
+            mounts.callback(subprocess.check_call, ["umount", f"{folder}/{node}"])
             (folder / node / "lost+found").rmdir()
         yield True
 

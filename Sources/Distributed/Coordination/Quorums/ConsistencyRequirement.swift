@@ -107,9 +107,9 @@ extension ConsistencyRequirement {
         let parts: [ExchangeRule.Part]
         if level == .eachQuorum, counts.isDatacenterAware {
             parts = counts.datacenters.map { datacenter in
-                exchange.part(factor: datacenter.factor, required: { _ in datacenter.factor / 2 + 1 }) {
-                    set.datacenter(at: $0) == datacenter.name
-                }
+                exchange.part(
+                    factor: datacenter.factor, required: { _ in datacenter.factor / 2 + 1 },
+                    isMember: { set.datacenter(at: $0) == datacenter.name })
             }
         } else if level == .any, includingPending, set.natural.isEmpty {
             return ConsistencyRequirement([Group(members: ReplicaPlan.mask(set.count), needed: 1)])
@@ -117,9 +117,9 @@ extension ConsistencyRequirement {
             let isLocal: Bool = level.isDatacenterLocal && counts.isDatacenterAware
             let factor: Int = isLocal ? counts.localFactor : counts.required(.all, nodeCount: set.natural.count)
             parts = [
-                exchange.part(factor: factor, required: { counts.required(level, nodeCount: $0) }) {
-                    !isLocal || set.isLocal[$0]
-                }
+                exchange.part(
+                    factor: factor, required: { counts.required(level, nodeCount: $0) },
+                    isMember: { !isLocal || set.isLocal[$0] })
             ]
         }
         return ConsistencyRequirement(parts.flatMap(\.groups), needed: parts.reduce(0) { $0 + $1.needed })

@@ -95,7 +95,7 @@ extension ReadCoordinator {
         ])
         let collector = PageResponseCollector(all, round.plan, needsData: false)
         for position in digestPositions { sendRead(position, isDigest: false, round, collector) }
-        let watch: SpareTimer = watch({ collector.awaited }, round, alive) { collector.fail($0, .timedOut) }
+        let watch: SpareTimer = watch({ collector.awaited }, round, alive, abandon: { collector.fail($0, .timedOut) })
         let end: PageOutcome = await self.end(of: collector, round)
         watch.cancel()
         let known: Int = responses.count - digestPositions.count

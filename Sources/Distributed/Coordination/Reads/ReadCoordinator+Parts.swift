@@ -59,9 +59,9 @@ extension ReadCoordinator {
             for position in positions { sendRead(position, isDigest: position != positions[0], part, collector) }
             return collector
         }
-        let watch: SpareTimer = watch({ collectors.reduce(0) { $0 | $1.awaited } }, round, alive) { position in
-            for collector in collectors { collector.fail(position, .timedOut) }
-        }
+        let watch: SpareTimer = watch(
+            { collectors.reduce(0) { $0 | $1.awaited } }, round, alive,
+            abandon: { position in for collector in collectors { collector.fail(position, .timedOut) } })
         defer { watch.cancel() }
         var agreed: [ReadPage?] = []
         for collector in collectors {
