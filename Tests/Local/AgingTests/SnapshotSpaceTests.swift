@@ -160,6 +160,53 @@ import Testing
         }
     }
 
+    /// One shard must copy all of the table at once, which takes more than half of the free space.
+    @Test func aSingleShardRemovesGarbageBesideARotatedSnapshot() throws {
+        try TightDiskTests.run(shardCount: 1, diskByteCount: 64 << 20) { node in
+            for key in 0..<1_350 { try await node.write(key) }
+            try await node.engine.compact(table: node.definition.id)
+            for day in 0..<16 {
+                let older = try await node.engine.snapshots()
+                try await node.engine.snapshot(named: "day\(day)")
+                try await node.engine.remove(older)
+                try await node.host.time.sleep(for: .seconds(1_800))
+                try await Self.overwrite(node, count: 200)
+            }
+            let balance = try await node.engine.ledger.measure()
+            #expect(balance.tableByteCount < 36 << 20, "21 MiB are live, and 50 were overwritten: \(balance)")
+        }
+    }
+
+    /// Copies gain nothing while the snapshot stays.
+    @Test func garbageRemovalBesideASingleSnapshotLeavesTheSpaceToWrites() throws {
+        try TightDiskTests.run(shardCount: 8, diskByteCount: 96 << 20) { node in
+            let id = node.definition.id
+            try await node.engine.setAutoCompactionEnabled(false, tables: [id])
+            for key in 0..<2_750 { try await node.write(key) }
+            try await node.engine.compact(table: id)
+            for key in 0..<1_200 { try await node.write(key) }
+            try await node.engine.snapshot(named: "once")
+            try await node.engine.setAutoCompactionEnabled(true, tables: [id])
+            try await node.host.time.sleep(for: .seconds(1_800))
+            try await Self.overwrite(node, count: 900)
+            #expect(node.engine.health.count(of: .refusal) == 0)
+        }
+    }
+
+    @Test func aCommandOnSeveralTablesIsCheckedAsAWhole() throws {
+        try TightDiskTests.run(shardCount: 2, diskByteCount: 48 << 20) { node in
+            let id = node.definition.id
+            for key in 0..<1_000 { try await node.write(key) }
+            try await node.engine.snapshot(named: "nightly")
+            try await node.engine.checkRewriteFits(tables: [id], merges: false)
+            // The same table stands in for a second one of its size.
+            await #expect(throws: StorageError.self) {
+                try await node.engine.checkRewriteFits(tables: [id, id], merges: false)
+            }
+            try await node.engine.checkRewriteFits(tables: [id, id], merges: false, onlyOlderFormats: true)
+        }
+    }
+
     /// The copies take less than the garbage frees, but the garbage may be freed only at the end.
     @Test(arguments: [1, 4, 16]) func aCommandThatFreesSpaceSucceedsBesideASnapshot(shardCount: Int) throws {
         try TightDiskTests.run(shardCount: shardCount, diskByteCount: 96 << 20) { node in

@@ -74,7 +74,15 @@ struct CompactionSpace {
     }
 
     private func limit(_ balance: DiskBalance) -> Int {
-        isAutomatic ? balance.sharedRewriteLimit : balance.rewriteLimit
+        isAutomatic ? sharedLimit(balance) : balance.rewriteLimit
+    }
+
+    /// Lasting copies have their own limit, so only the rest of an automatic compaction shares the space of rewrites.
+    private func sharedLimit(_ balance: DiskBalance) -> Int {
+        let lasting: Int = isAutomatic ? min(copies.lastingByteCount, balance.freeByteCount) : 0
+        var rest: DiskBalance = balance
+        rest.freeByteCount -= lasting
+        return min(balance.rewriteLimit, lasting + rest.sharedRewriteLimit)
     }
 
     private func compaction(of files: [LiveSSTable]) -> IncrementalCompaction {
@@ -93,7 +101,7 @@ struct CompactionSpace {
         let available: Int = limit(balance)
         // With kept inputs, the need rests on a sample of the garbage, and a mistake would strand the output.
         let isCertain: Bool = copies.kept.isEmpty || whole.keptShare == 1
-        if whole.neededByteCount <= (isCertain ? available : balance.sharedRewriteLimit) { return whole }
+        if whole.neededByteCount <= (isCertain ? available : sharedLimit(balance)) { return whole }
         func order(_ file: LiveSSTable) -> (Int, Int, UInt64) {
             (copies.kept.contains(file.generation) ? 1 : 0, file.byteCount, file.generation)
         }

@@ -8,7 +8,7 @@ struct Remainders {
     struct State {
         /// The replaced share of each file, as measured when its remainder began at that token.
         var shares: [UInt64: (start: Token, share: Double)] = [:]
-        /// Those that a snapshot keeps, or whose rewrite has failed. They are retried while the disk is tight.
+        /// Those whose rewrite has not fitted. They are retried while the disk is tight.
         var postponed: Set<UInt64> = []
     }
 
@@ -40,17 +40,18 @@ struct Remainders {
     func rewrite(_ generation: UInt64, under claim: SSTableClaim) async throws(StorageError) {
         var isPostponed: Bool = true
         defer { if isPostponed { table.compaction.remainders.postponed.insert(generation) } }
+        var isKept: Bool = false
         for file in table.sstables([generation]) {
             if try await measure(file) < garbageLimit {
                 isPostponed = false
                 return
             }
-            if try await KeptFiles(table: table).contains(file) { return }
+            isKept = try await KeptFiles(table: table).contains(file)
         }
         do throws(StorageError) {
             // It stops early only to yield its claim. After a success, the others may fit.
-            if try await table.shard.maintenance.compactor.compact([generation], of: table, resuming: claim)
-                == .complete
+            if try await table.shard.maintenance.compactor.compact(
+                [generation], of: table, isAutomatic: isKept, resuming: claim) == .complete
             {
                 table.compaction.remainders.postponed = []
             }

@@ -1,6 +1,6 @@
 import DataModel
 import Environment
-import Primitives
+package import Primitives
 
 /// Limits one rewrite of SSTables that are kept (`KeptFiles`), because their copies take space for good.
 ///
@@ -12,6 +12,9 @@ struct SnapshotCopies {
         let byteCount: Int
     }
 
+    /// The share of garbage from which its removal is worth the space of the copies.
+    static let muchGarbageShare: Double = 1.0 / 8
+
     let table: TableStore
     private var isAutomatic: Bool = false
     /// The generations that are kept, or were when they were replaced.
@@ -21,11 +24,15 @@ struct SnapshotCopies {
     /// The share of the inputs that their rewrite is expected to remove. Nil until it is measured.
     private var garbageShare: Double?
     private var reservedByteCount: Int = 0
+    /// The writes that are expected until the next snapshot.
+    private let expectedByteCount: Int?
 
     private var shard: ShardStore { table.shard }
 
     init(table: TableStore) {
         self.table = table
+        self.expectedByteCount = table.compaction.rotation.expectedByteCount(
+            flushedByteCount: table.shard.ledger.flushedByteCount)
     }
 
     init(of files: [LiveSSTable], in table: TableStore, isAutomatic: Bool) async throws(StorageError) {
@@ -79,14 +86,16 @@ struct SnapshotCopies {
             isUrgent: true)
     }
 
-    /// Only a command may take all space of writes. The removal of much garbage comes close, because its space returns with
-    /// the next snapshot, and the disk would otherwise fill for good.
+    /// Only a command may take all space of writes. The removal of much garbage leaves what they need until the next snapshot,
+    /// when its space returns; the disk would otherwise fill for good. If none is expected, it leaves a quarter of the disk.
     private func limit(at balance: DiskBalance, isUrgent: Bool) -> Int {
         guard isAutomatic else { return balance.growthByteCount }
-        let removesGarbage: Bool = garbageShare ?? 0 >= 1.0 / 8
-        return max(
-            balance.duplicableByteCount, isUrgent ? balance.growthByteCount / 2 : .min,
-            removesGarbage ? balance.growthByteCount - balance.diskByteCount / 32 : .min)
+        let urgent: Int = isUrgent ? balance.growthByteCount / 2 : .min
+        guard garbageShare ?? 0 >= SnapshotCopies.muchGarbageShare else {
+            return max(urgent, balance.duplicableByteCount)
+        }
+        let left: Int = expectedByteCount.map { max($0, balance.diskByteCount / 32) } ?? balance.diskByteCount / 4
+        return max(urgent, balance.growthByteCount - left)
     }
 
     private mutating func reserve(
@@ -170,6 +179,19 @@ struct SnapshotCopies {
 }
 
 extension StorageEngine {
+    /// Throws if snapshots keep so much of some tables that a command on all of them would fill the disk.
+    ///
+    /// - Parameter merges: whether it merges SSTables, instead of rewriting each.
+    package func checkRewriteFits(tables ids: [UUID], merges: Bool, onlyOlderFormats: Bool = false)
+        async throws(StorageError)
+    {
+        try await checkSnapshotCopies(of: ids, merges: merges) { (table) throws(StorageError) in
+            table.compactable.filter {
+                !onlyOlderFormats || $0.table.isOlder(than: table.shard.directory.sstableFormat)
+            }
+        }
+    }
+
     /// Refuses a command before it starts if the copies of all shards would not fit together.
     ///
     /// - Parameters:
@@ -177,9 +199,7 @@ extension StorageEngine {
     ///   - choose: returns the SSTables of a shard that the command rewrites.
     func checkSnapshotCopies(
         of ids: [UUID], merges: Bool,
-        choosing choose: @escaping @Sendable (TableStore) async throws(StorageError) -> [LiveSSTable] = {
-            (table) throws(StorageError) in table.compactable
-        }
+        choosing choose: @escaping @Sendable (TableStore) async throws(StorageError) -> [LiveSSTable]
     ) async throws(StorageError) {
         var needed: Int = 0
         for surveys in merges ? [false, true] : [false] {

@@ -78,7 +78,7 @@ extension StorageEngine {
 
     /// Compacts all SSTables of a table, removing overwritten and deleted data. Time windows stay apart.
     package func collectGarbage(table id: UUID) async throws(StorageError) {
-        try await checkSnapshotCopies(of: [id], merges: true)
+        try await checkRewriteFits(tables: [id], merges: true)
         try await onEachShard("collect garbage") { (shard) throws(StorageError) in
             if let table = shard.table(id) { try await shard.maintenance.compactor.collectGarbage(of: table) }
         }
@@ -93,11 +93,7 @@ extension StorageEngine {
     package func rewrite(
         table id: UUID, onlyOlderFormats: Bool, as kind: CompactionKind
     ) async throws(StorageError) -> Int {
-        try await checkSnapshotCopies(of: [id], merges: false) { (table) throws(StorageError) in
-            table.compactable.filter {
-                !onlyOlderFormats || $0.table.isOlder(than: table.shard.directory.sstableFormat)
-            }
-        }
+        try await checkRewriteFits(tables: [id], merges: false, onlyOlderFormats: onlyOlderFormats)
         let counts: [Int] = try await fromEachShardAsync("rewrite files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return 0 }
             try await shard.maintenance.flusher.flush(table)

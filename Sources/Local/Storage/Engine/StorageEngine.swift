@@ -188,7 +188,7 @@ public final class StorageEngine: Sendable {
 
     /// Runs a major compaction of a table on each shard.
     package func compact(table id: UUID) async throws(StorageError) {
-        try await checkSnapshotCopies(of: [id], merges: true)
+        try await checkRewriteFits(tables: [id], merges: true)
         try await onEachShard("compact a table") { (shard) throws(StorageError) in
             if let table = shard.table(id) { try await shard.maintenance.compactor.compactFully(table) }
         }

@@ -371,11 +371,6 @@ extension StorageEngine {
         }.value()
     }
 
-    /// Throws if snapshots keep so much of some tables that their rewrite would fill the disk.
-    package func checkScrubFits(tables ids: [UUID]) async throws(StorageError) {
-        try await checkSnapshotCopies(of: ids, merges: false)
-    }
-
     /// Rewrites the SSTables of a table and reports the data lost from corrupt ones.
     ///
     /// - Parameter recover: tries to restore an SSTable's lost data. The default, for a standalone node, restores nothing.
@@ -383,7 +378,7 @@ extension StorageEngine {
         table id: UUID,
         recover: @escaping @Sendable (QuarantinedSSTable) async throws(StorageError) -> LossOutcome = { _ in .lost }
     ) async throws(StorageError) -> ScrubOutcome {
-        try await checkScrubFits(tables: [id])
+        try await checkRewriteFits(tables: [id], merges: false)
         let perShard: [ScrubOutcome] = try await fromEachShardAsync("scrub files") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return ScrubOutcome() }
             return try await TableHealer(table, in: shard).scrub(recover: recover)

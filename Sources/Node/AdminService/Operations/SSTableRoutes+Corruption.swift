@@ -22,14 +22,18 @@ extension SSTableRoutes {
                 try await engine.snapshot(named: snapshotName, tables: tables.map(\.id))
             }
             if snapshotName != nil {
-                do { try await engine.checkScrubFits(tables: tables.map(\.id)) } catch {
+                do { try await engine.checkRewriteFits(tables: tables.map(\.id), merges: false) } catch {
                     // Nothing has been rewritten, so the snapshot protects nothing.
                     try await engine.remove(engine.snapshots().filter { $0.name == snapshotName })
                     guard case StorageError.outOfSpace = error else { throw error }
+                    // If another snapshot keeps the SSTables too, this names it.
+                    try await engine.checkRewriteFits(tables: tables.map(\.id), merges: false)
                     throw StorageError.outOfSpace(
                         "\(engine.options.dataDirectory): the snapshot before a scrub needs room for a second copy of the "
                             + "tables; scrub fewer at once, or use --no-snapshot")
                 }
+            } else {
+                try await engine.checkRewriteFits(tables: tables.map(\.id), merges: false)
             }
             SSTableRoutes.follow(tables, of: engine, operation)
             var count = 0

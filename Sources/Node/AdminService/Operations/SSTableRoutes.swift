@@ -24,7 +24,7 @@ struct SSTableRoutes: Sendable {
             .work("/flush") { (request) throws(AdminFailure) in try self.flush(request) },
             .work("/compact") { (request) throws(AdminFailure) in try self.compact(request) },
             .work("/garbagecollect") { (request) throws(AdminFailure) in
-                try self.eachTable("garbagecollect", request) { engine, table in
+                try self.eachTable("garbagecollect", request, .merge) { engine, table in
                     try await engine.collectGarbage(table: table.id)
                 }
             },
@@ -34,7 +34,7 @@ struct SSTableRoutes: Sendable {
             .get("/verify/status") { (_) throws(AdminFailure) in try await self.corruptionStatus() },
             .work("/upgradesstables") { (request) throws(AdminFailure) in
                 let all: Bool = request.flag("all")
-                return try self.eachTable("upgradesstables", request) { engine, table in
+                return try self.eachTable("upgradesstables", request, all ? .all : .olderFormats) { engine, table in
                     _ = try await engine.rewrite(table: table.id, onlyOlderFormats: !all, as: .upgrade)
                 }
             },
@@ -44,13 +44,20 @@ struct SSTableRoutes: Sendable {
     }
 
     /// Starts an operation that processes the chosen tables one at a time.
+    private enum Rewrite { case merge, all, olderFormats }
+
+    /// - Parameter rewrite: what the command does to whole tables, so that it does not stop halfway for lack of space.
     private func eachTable(
-        _ name: String, _ request: HTTPRequest,
+        _ name: String, _ request: HTTPRequest, _ rewrite: Rewrite?,
         _ body: @escaping @Sendable (StorageEngine, TableDefinition) async throws -> Void
     ) throws(AdminFailure) -> Operation {
         let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTables(request)
         return operations.begin(name) { operation in
+            if let rewrite, tables.count > 1 {
+                try await engine.checkRewriteFits(
+                    tables: tables.map(\.id), merges: rewrite == .merge, onlyOlderFormats: rewrite == .olderFormats)
+            }
             SSTableRoutes.follow(tables, of: engine, operation)
             for table in tables {
                 try operation.checkCancellation()
@@ -125,11 +132,11 @@ struct SSTableRoutes: Sendable {
             }
         }
         if let range = try tokens(request) {
-            return try eachTable("compact", request) { engine, table in
+            return try eachTable("compact", request, nil) { engine, table in
                 try await engine.compact(table: table.id, tokens: range)
             }
         }
-        return try eachTable("compact", request) { engine, table in try await engine.compact(table: table.id) }
+        return try eachTable("compact", request, .merge) { engine, table in try await engine.compact(table: table.id) }
     }
 
     /// Returns the token range that a request specifies, or nil for all tokens.
