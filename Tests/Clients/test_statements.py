@@ -40,6 +40,17 @@ def test_pages_hold_every_row_once(session, new_table):
     assert [row.c for row in one] == list(range(30))[::-1]
 
 
+@pytest.mark.parametrize("count", [254, 255, 256, 700])
+def test_a_statement_binds_hundreds_of_values(session, new_table, count):
+    columns = [f"v{number}" for number in range(count)]
+    name = new_table("k int PRIMARY KEY, " + ", ".join(f"{each} int" for each in columns))
+    insert = session.prepare(f"INSERT INTO {name} (k, {', '.join(columns)}) VALUES (?{', ?' * count})")
+    select = session.prepare(f"SELECT {', '.join(columns)} FROM {name} WHERE k = ?")
+    for key in range(8):
+        session.execute(insert, range(key, key + count + 1))
+        assert list(session.execute(select, [key]).one()) == list(range(key + 1, key + count + 1))
+
+
 def test_a_page_is_not_larger_than_asked(session, wide):
     result = session.execute(SimpleStatement(f"SELECT * FROM {wide}", fetch_size=7))
     assert result.has_more_pages and len(result.current_rows) <= 7 and result.paging_state

@@ -8,8 +8,10 @@ import Storage
 ///
 /// Hot: every method runs once per request.
 final class FastBuffers {
-    /// The locations of the bound values, with capacity for the maximum number in a statement.
-    private let values = UnsafeMutablePointer<WireValue>.allocate(capacity: 1 << 16)
+    /// The locations of the bound values.
+    private var values = UnsafeMutablePointer<WireValue>.allocate(capacity: 256)
+    /// The capacity of `values` less one. The capacity is a power of two.
+    private var indexMask: Int = 255
     private(set) var body = UnsafeRawBufferPointer(start: nil, count: 0)
     var key = ByteWriter(capacity: 256)
     var clustering = ByteWriter(capacity: 256)
@@ -68,6 +70,7 @@ final class FastBuffers {
     @inline(__always)
     func locateBoundValues(_ request: FastRequest, _ statement: FastStatement) throws(CQLError) {
         body = request.body
+        if statement.binder.valueCount > indexMask { makeRoomForAllValues() }
         if request.parameters.hasNames {
             try locateByName(request.parameters, statement.binder)
         } else {
@@ -79,10 +82,17 @@ final class FastBuffers {
         for index in 0..<statement.markerCount where !value(index).hasBytes { unsafe values[index] = .null }
     }
 
+    /// Grows `values` to the maximum number in a statement.
+    @inline(never)
+    private func makeRoomForAllValues() {
+        values.deallocate()
+        (values, indexMask) = (.allocate(capacity: 1 << 16), 0xFFFF)
+    }
+
     private func locate(_ indexes: Range<Int>, at offset: Int) {
         let (bytes, values): (UnsafeRawBufferPointer, UnsafeMutablePointer<WireValue>) = (body, values)
         var (position, index): (Int, Int) = (offset, indexes.lowerBound)
-        require(position >= 0 && indexes.upperBound < 1 << 16, "values are counted in 16 bits")
+        require(position >= 0 && indexes.upperBound <= indexMask, "there is room for every value")
         if let base = bytes.baseAddress {
             while index < indexes.upperBound, position <= bytes.count &- 4 {
                 let length = Int(Int32(bigEndian: unsafe base.loadUnaligned(fromByteOffset: position, as: Int32.self)))
@@ -137,7 +147,7 @@ final class FastBuffers {
 
     /// Returns the location of a bound value. `index` must be a marker of the statement last passed through `locate`.
     @inline(__always)
-    func value(_ index: Int) -> WireValue { unsafe values[index & 0xFFFF] }
+    func value(_ index: Int) -> WireValue { unsafe values[index & indexMask] }
 
     /// Returns the bytes of a value, which must not be null or unset.
     @inline(__always)

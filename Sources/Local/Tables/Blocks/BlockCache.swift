@@ -85,7 +85,7 @@ public final class BlockCache {
     /// Called once, when the next disk read begins.
     package var waitBegan: (() -> Void)?
     /// A buffer for the on-disk bytes of blocks that are read on the event loop.
-    private(set) var scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * 1_024, alignment: 16)
+    private(set) var scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 0, alignment: 16)
 
     public init(byteLimit: Int) {
         self.byteLimit = max(0, byteLimit)
@@ -206,7 +206,7 @@ public final class BlockCache {
         guard byteCount <= 1 << 20 else { return nil }
         if scratch.count < byteCount {
             scratch.deallocate()
-            scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: byteCount, alignment: 16)
+            scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: max(byteCount, 64 << 10), alignment: 16)
         }
         return UnsafeMutableRawBufferPointer(rebasing: scratch[..<byteCount])
     }

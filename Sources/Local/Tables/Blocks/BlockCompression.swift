@@ -104,7 +104,7 @@ package final class BlockDecompressor {
     private static let retainedByteCountLimit: Int = 1 << 20
 
     private var context: OpaquePointer?
-    private var packed = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * 1_024, alignment: 16)
+    private var packed = UnsafeMutableRawBufferPointer.allocate(byteCount: 0, alignment: 16)
 
     package init() {}
 
