@@ -1,3 +1,4 @@
+import Environment
 package import Primitives
 
 /// A value proposed for a partition (a possibly empty mutation), with the ballot of its latest proposal.
@@ -52,7 +53,9 @@ package struct PaxosProposal: Hashable, Sendable {
     }
 
     /// The ancestors of the value that follows this one.
-    package var lineage: [Ballot] { Array(([origin] + ancestors).prefix(PaxosProposal.ancestorLimit)) }
+    package var lineage: [Ballot] {
+        Array(([origin] + ancestors).prefix(internalLimit(PaxosProposal.ancestorLimit, small: 3)))
+    }
 
     //     proposal := ballot (16) · origin (16) · u8 count · ancestor (16) * · u32 length · mutation
     //                 · [transaction] · [u32 length · outcome] · [write ID (16) · timestamp i64]

@@ -252,14 +252,15 @@ public final class RowReads: @unchecked Sendable {
     private func bestReplica(_ read: RowRead, _ plan: ReplicaPlan, _ alive: UInt64, now: UInt64) -> Int? {
         let candidates: UInt64 = alive & read.group.members & ~read.asked & ~plan.localBit
         if plan.choice.nanoseconds != now || plan.choice.candidates != candidates {
-            plan.choice = (now, candidates, bestReplica(of: candidates, plan))
+            plan.choice = (now, candidates, bestReplica(of: candidates, among: alive & read.group.members, plan))
         }
         return plan.choice.position
     }
 
+    /// The replicas that were already asked count as yardsticks too, or a slow one would be compared only with distant ones.
     @inline(never)
-    private func bestReplica(of positions: UInt64, _ plan: ReplicaPlan) -> Int? {
-        view.ranking(positions, of: plan).first(of: positions)
+    private func bestReplica(of positions: UInt64, among all: UInt64, _ plan: ReplicaPlan) -> Int? {
+        view.ranking(all, of: plan).first(of: positions)
     }
 
     private func query(

@@ -2,21 +2,24 @@ import Environment
 
 /// Limits the spare requests that one shard sends because a response is late, so that they add no load when all replicas are.
 ///
-/// Every request earns a fortieth of a spare. A spare for a replica that is far behind it is free, because the next requests
+/// Every request earns a fiftieth of a spare. A spare for a replica that is far behind it is free, because the next requests
 /// no longer go to that replica. A pure value.
 package struct SpareBudget: Sendable {
     /// The credit that one spare costs; a request earns 1.
-    package static var fullCost: Int { 40 }
-    /// What can be saved for a burst.
-    private static var limit: Int { 10 * fullCost }
+    package static var fullCost: Int { 50 }
 
-    private var credit: Int = SpareBudget.limit
+    /// What can be saved for a burst. The shards of a node divide it, so that a large node does not send a larger burst.
+    private let limit: Int
+    private var credit: Int
 
-    package init() {}
+    package init(shardCount: Int) {
+        limit = max(2, 8 / shardCount) * SpareBudget.fullCost
+        credit = limit
+    }
 
     /// Hot: once per read.
     package mutating func earn() {
-        if credit < SpareBudget.limit { credit &+= 1 }
+        if credit < limit { credit &+= 1 }
     }
 
     /// Returns whether a spare may be sent now, and charges it if so.
@@ -25,7 +28,7 @@ package struct SpareBudget: Sendable {
             reached(.spareForLaggard)
             return true
         }
-        guard credit >= min(cost, SpareBudget.limit) else {
+        guard credit >= min(cost, limit) else {
             reached(.spareOverBudget)
             return false
         }

@@ -17,7 +17,7 @@ public final class ClusterView: @unchecked Sendable {
     public private(set) var placementEpoch: UInt64
     /// Set on all shards when the node's `PeerHealth` says so.
     package var localHealth: LocalHealth = .healthy
-    var spares = SpareBudget()
+    var spares: SpareBudget
     private var plans: [ObjectIdentifier: ReplicaPlan] = [:]
     private var rings: [ObjectIdentifier: RingPlans] = [:]
     /// Caches the last placement lookup, which a batch or a lightweight transaction repeats many times.
@@ -34,12 +34,16 @@ public final class ClusterView: @unchecked Sendable {
         self.liveness = liveness
         self.messages = messages
         self.clock = clock
+        self.spares = SpareBudget(shardCount: messages.shardCount)
     }
 
     /// Ranks some positions of a plan by health.
     func ranking(_ candidates: UInt64, of plan: ReplicaPlan) -> ReplicaRanking {
         ReplicaRanking(candidates, of: plan, self)
     }
+
+    /// Returns the live replicas that are far behind the others.
+    package func laggards(of plan: ReplicaPlan) -> UInt64 { ranking(plan.alive(liveness), of: plan).farBehind }
 
     /// Returns some positions without those that are far behind, if the rest can meet a requirement.
     package func withoutLaggards(_ positions: UInt64, of plan: ReplicaPlan, under rule: ConsistencyRequirement)

@@ -59,6 +59,14 @@ struct ReplicaRanking {
         return Positions(awaited & candidates).contains { lag($0) >= lag(spare) &+ PeerCondition.farBehindNanoseconds }
     }
 
+    /// Whether a write that has waited so long is far behind what even the slowest candidate takes.
+    func isFarBehind(after nanoseconds: UInt64) -> Bool {
+        Positions(candidates).allSatisfy {
+            let usual: UInt64 = plan.link(at: $0, of: view.messages).condition.writes.nanoseconds
+            return nanoseconds > 2 * usual + PeerCondition.farBehindNanoseconds
+        }
+    }
+
     /// Returns the candidates among `awaited` that are far behind, if the other candidates can meet a requirement.
     func replaceable(of awaited: UInt64, under rule: ConsistencyRequirement) -> UInt64 {
         let behind: UInt64 = farBehind

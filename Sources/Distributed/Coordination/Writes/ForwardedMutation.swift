@@ -86,9 +86,12 @@ final class MutationRelay: ReplyReceiver {
         }
         let tag: Int = freeSlots.last ?? waiting.count
         let link: PeerLink = messages.link(to: node, lane: .data)
-        let outcome: SendOutcome = link.begin(
-            verb, for: self, tag: UInt64(tag), timeoutMilliseconds: milliseconds, trace: trace)
-        guard outcome == .ready else {
+        messages.refreshConditions()
+        // The coordinator sends the mutation itself after a refusal.
+        guard !link.condition.isSilent,
+            link.begin(verb, for: self, tag: UInt64(tag), timeoutMilliseconds: milliseconds, trace: trace) == .ready
+        else {
+            messages.examine(node)
             return messages.fail(
                 reply, code: ReplicaFailure.nodeDown.rawValue, reason: "The node cannot be reached from here")
         }

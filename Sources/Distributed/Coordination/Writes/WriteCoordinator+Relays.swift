@@ -60,14 +60,17 @@ extension WriteCoordinator {
         return rest.trailingZeroBitCount
     }
 
-    /// Sends a write that its client still waits for directly to the replicas whose relay has fallen far behind them.
-    func bypassSlowRelays(of operation: WriteOperation) {
+    /// Sends a write that its client still waits for directly to the replicas whose relay has fallen far behind them, or
+    /// has answered for itself and seems unable to reach them.
+    func bypassSlowRelays(of operation: WriteOperation, now: UInt64) {
         guard let plan = operation.plan else { return }
         let generation: UInt64 = operation.generation
         for group in plan.remoteGroups {
             let (relays, waiting): (UInt64, UInt64) = operation.relaying(in: group)
             let ranking: ReplicaRanking = view.ranking(group, of: plan)
-            for position in Positions(waiting) where ranking.isFarBehind(relays, spare: position) {
+            let isOverdue: Bool = ranking.isFarBehind(after: now &- min(now, operation.startNanoseconds))
+            for position in Positions(waiting)
+            where relays == 0 ? isOverdue : ranking.isFarBehind(relays, spare: position) {
                 guard operation.isActive, operation.generation == generation else { return }
                 reached(.relayBypassed)
                 operation.bypassRelay(position, plan.set.node(at: position))

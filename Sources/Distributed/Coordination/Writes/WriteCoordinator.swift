@@ -67,7 +67,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         self.hints = hints
         self.localGate = WriteGate(replica.store.loop, replica.host.time)
         self.globalGate = WriteGate(replica.store.loop, replica.host.time)
-        self.backlog = WriteBacklog(limitPerPeer: replica.store.waitingWriteByteLimit)
+        self.backlog = WriteBacklog(limitPerPeer: internalLimit(replica.store.waitingWriteByteLimit, small: 2_048))
     }
 
     /// Starts a write. `observer` is notified of the outcome, possibly before this returns.
@@ -410,7 +410,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             for operation in overdue where operation.isActive && operation.deadlineNanoseconds < now {
                 operation.deadlinePassed()
             }
-            for operation in operations.inUse.filter(\.awaitsRelay) { bypassSlowRelays(of: operation) }
+            for operation in operations.inUse.filter(\.awaitsRelay) { bypassSlowRelays(of: operation, now: now) }
             // A write that an observer started above must not start a second timer.
             isSweeping = false
             self.sweepCount &+= 1

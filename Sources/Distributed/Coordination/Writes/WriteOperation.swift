@@ -175,12 +175,13 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
             bypassed &= ~bit
             return
         }
-        if relayed & bit != 0, case .unreachable = failure {
-            // The relay is unreachable, but the replica itself may not be.
+        let (replica, reason): (NodeID, ReplicaFailure) = (plan.set.node(at: position), WriteOperation.reason(failure))
+        if relayed & bit != 0, reason == .nodeDown, !coordinator.view.messages.isSilent(replica) {
+            // The relay is unreachable or cannot reach the replica, but this node may.
             relayed &= ~bit
-            return coordinator.sendAgain(position, plan.set.node(at: position), self)
+            return coordinator.sendAgain(position, replica, self)
         }
-        recordFailure(position, plan.set.node(at: position), WriteOperation.reason(failure))
+        recordFailure(position, replica, reason)
     }
 
     /// Handles the outcome of the local write's commit log wait.

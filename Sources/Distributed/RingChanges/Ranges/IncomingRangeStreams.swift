@@ -21,6 +21,8 @@ package actor IncomingRangeStreams {
         var waitingSinceNanoseconds: UInt64?
         /// The members that were down, in this node's view, when it chose sources.
         var bypassed: Set<NodeID> = []
+        /// The sources of the latest pull.
+        var sources: Set<NodeID> = []
         /// The progress as of the last pull that succeeded. A node that waits for importers needs several.
         var finished = StreamVolume()
 
@@ -102,7 +104,7 @@ package actor IncomingRangeStreams {
             fetch.bypassed.formUnion(down)
             var pull = RangePull(of: change, to: local, parts: plan.parts, in: metadata)
             if fetch.finished.total == 0 { pull.laterParts = plan.laterParts }
-            fetch.work = begin(pull)
+            (fetch.work, fetch.sources) = (begin(pull), Set(plan.parts.flatMap(\.sources)))
         }
         fetches[change.pullID] = fetch
         let unhealed: [String: TokenRanges] = unhealedRanges(changePlan, needed: plan.needed)
@@ -117,6 +119,8 @@ package actor IncomingRangeStreams {
                 unhealed.isEmpty ? (.done, "") : (.waiting, advice(healing: unhealed.keys.sorted()))
         } else if plan.parts.isEmpty, fetch.work == nil, !plan.missing.isEmpty {
             status.waitReason = advice(waitingFor: plan.missing, changePlan)
+        } else if fetch.work != nil, status.waitReason.isEmpty, let source = fetch.sources.intersection(down).min() {
+            status.waitReason = "The source \(source) is down. Others take its place unless it returns within a minute"
         }
         return status
     }

@@ -75,8 +75,9 @@ final class ViewDelivery: @unchecked Sendable {
             finish(sequence, kind)
             completion.finish(true)
         }
-        let hasBackups: Bool = sender.hasBackups(for: batch, on: sender.node.shards[replica.store.loop.index])
-        if rest == nil, !hasBackups, replica.store.isDurable(position) {
+        let shard: ShardCoordination = sender.node.shards[replica.store.loop.index]
+        let awaited: ViewSender.Recipients = sender.awaitedRecipients(of: batch, on: shard)
+        if rest == nil, awaited == .all, replica.store.isDurable(position) {
             sender.send([batch], to: .all) { [loop = replica.store.loop] _ in loop.execute { end() } }
             return completion
         }
@@ -84,19 +85,19 @@ final class ViewDelivery: @unchecked Sendable {
             do {
                 try await replica.waitUntilDurable(position)
                 let sender: ViewSender = ViewSender(node: node)
-                guard rest == nil, hasBackups else {
+                guard rest == nil, awaited != .all else {
                     _ = await sender.send([batch])
                     if try await rest?() == false { suspects.add(Suspect(wholeOf: batch.base)) }
                     return end()
                 }
-                // If the write waited for the backups too, one slow view replica would delay a whole quorum.
-                let backups: Awaited<Bool> = Awaited()
-                sender.send([batch], to: .backups) { [loop = replica.store.loop] isSent in
-                    loop.execute { backups.finish(isSent) }
+                // Substitutes come on top of the usual recipients, because health may change between the two sends.
+                let others: Awaited<Bool> = Awaited()
+                sender.send([batch], to: awaited == .partners ? .backups : .all) { [loop = replica.store.loop] isSent in
+                    loop.execute { others.finish(isSent) }
                 }
-                _ = await sender.send([batch], to: .partners)
+                _ = await sender.send([batch], to: awaited)
                 completion.finish(true)
-                _ = await backups.wait()
+                _ = await others.wait()
             } catch { suspects.add(Suspect(wholeOf: batch.base)) }
             end()
         }

@@ -10,7 +10,11 @@ import Storage
 struct ViewSender: Sendable {
     unowned let node: NodeCoordination
 
-    enum Recipients: Sendable { case partners, backups, all }
+    enum Recipients: Sendable {
+        case partners, backups, all
+        /// The partners, but the other view replicas of this datacenter instead of those that are far behind.
+        case substitutes
+    }
 
     private typealias Update = (mutation: [UInt8], batch: ViewBatch)
     private static let timeoutMilliseconds: UInt32 = 5_000
@@ -48,13 +52,32 @@ struct ViewSender: Sendable {
         return (plan, targets ?? ViewPairing.Targets(partners: plan.allPositions))
     }
 
-    /// Whether this node is a backup sender for any mutation of a batch.
-    func hasBackups(for batch: ViewBatch, on shard: ShardCoordination) -> Bool {
-        batch.mutations.contains { (mutation: [UInt8]) in
-            guard let view = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes) else {
-                return false
-            }
-            return (try? route(to: view, token, from: batch.baseToken, on: shard))?.targets.backups != 0
+    /// Returns the recipients of a batch that its write waits for. If it waited for backups or for a partner that is far
+    /// behind, one slow view replica would delay a whole quorum.
+    func awaitedRecipients(of batch: ViewBatch, on shard: ShardCoordination) -> Recipients {
+        var awaited: Recipients = .all
+        for mutation in batch.mutations {
+            guard let view = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes),
+                let (plan, targets) = try? route(to: view, token, from: batch.baseToken, on: shard)
+            else { continue }
+            if targets.partners & shard.view.laggards(of: plan) != 0 { return .substitutes }
+            if targets.backups != 0 { awaited = .partners }
+        }
+        return awaited
+    }
+
+    private func positions(
+        of recipients: Recipients, _ targets: ViewPairing.Targets, _ plan: ReplicaPlan, on shard: ShardCoordination
+    ) -> UInt64 {
+        switch recipients {
+        case .partners: return targets.partners
+        case .backups: return targets.backups
+        case .all: return targets.partners | targets.backups
+        case .substitutes:
+            let behind: UInt64 = shard.view.laggards(of: plan)
+            guard targets.partners & behind != 0 else { return targets.partners }
+            let local: UInt64 = plan.set.natural.indices.reduce(0) { plan.set.isLocal[$1] ? $0 | 1 << UInt64($1) : $0 }
+            return (targets.partners | local) & ~behind
         }
     }
 
@@ -67,8 +90,7 @@ struct ViewSender: Sendable {
         let mutation: [UInt8] = update.mutation
         guard let view = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes),
             let (plan, targets) = try route(to: view, token, from: update.batch.baseToken, on: shard),
-            case let positions = (recipients == .backups ? 0 : targets.partners)
-                | (recipients == .partners ? 0 : targets.backups), positions != 0
+            case let positions = positions(of: recipients, targets, plan, on: shard), positions != 0
         else { return observer.coordinatedWriteEnded(tag, nil) }
         shard.writes.write(
             mutation.span.bytes, to: shard.replica.store.table(view), plan, positions: positions,

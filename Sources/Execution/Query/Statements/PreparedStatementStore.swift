@@ -1,11 +1,24 @@
 import CQL
+import Coordination
 import DataModel
 
 /// Keeps prepared statements in `system.prepared_statements`, so that they survive a restart.
 struct PreparedStatementStore {
     let executor: ShardExecutor
 
-    func store(_ statement: PreparedStatement) async throws {
+    /// A statement that is not stored stays cached until a restart, when clients prepare it again.
+    func add(_ statement: PreparedStatement, evicting evicted: [PreparedStatement]) async {
+        // Drivers prepare on every node and wait for all, so one sick disk would delay each new statement.
+        guard executor.coordination.view.localHealth == .healthy else { return }
+        do {
+            try await store(statement)
+            for old in evicted { try await remove(old.id.bytes) }
+        } catch {
+            // Storage reports the failure.
+        }
+    }
+
+    private func store(_ statement: PreparedStatement) async throws {
         guard mayBeStored(statement) else { return }
         let insert = try executor.parse(
             "INSERT INTO system.prepared_statements (prepared_id, logged_keyspace, query_string, signature) "
@@ -19,7 +32,7 @@ struct PreparedStatementStore {
     }
 
     /// Deletes an evicted statement, so that it is not prepared again after a restart.
-    func remove(_ id: [UInt8]) async throws {
+    private func remove(_ id: [UInt8]) async throws {
         let delete = try executor.parse("DELETE FROM system.prepared_statements WHERE prepared_id = ?", keyspace: nil)
         _ = try await executor.execute(delete, [.bytes(id)], RequestContext())
     }

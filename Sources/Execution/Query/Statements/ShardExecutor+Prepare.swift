@@ -43,13 +43,7 @@ extension ShardExecutor {
             try await group.run(on: shard) { executor in _ = executor.cache(shared, ids) }
         }
         let evicted: [PreparedStatement] = cache(shared, ids)
-        let statementStore = PreparedStatementStore(executor: self)
-        do {
-            try await statementStore.store(shared)
-            for old in evicted { try await statementStore.remove(old.id.bytes) }
-        } catch {
-            // Storage reports the failure. The statement stays cached until a restart, when clients prepare it again.
-        }
+        await PreparedStatementStore(executor: self).add(shared, evicting: evicted)
         return shared
     }
 

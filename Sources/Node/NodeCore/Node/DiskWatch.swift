@@ -17,11 +17,17 @@ struct DiskWatch: Sendable {
         let limit: Duration
         var operation: UInt64?
         var age: Duration = .zero
+        /// The time of the operations right before the current one, if each has taken a second or more.
+        var slowRun: Duration = .zero
 
         /// Counts intervals instead of reading the clock, so that a pause of the process is no hang.
         mutating func sample(after interval: Duration) {
             let current: UInt64? = activity.current
-            age = current != nil && current == operation ? age + interval : .zero
+            if current != nil, current == operation {
+                age += interval
+            } else {
+                (slowRun, age) = (current != nil && age >= .seconds(1) ? slowRun + age : .zero, .zero)
+            }
             operation = current
         }
     }
@@ -103,12 +109,14 @@ struct DiskWatch: Sendable {
     /// - Parameter watched: the first is what clients wait for.
     private func report(_ watched: [Watched], _ peers: [NodeID]) -> LocalHealth {
         let (local, messages): (NodeID, MessageService) = (NodeID(services.local.hostID), services.messages.service)
-        let hung: Watched? = watched.first { $0.age >= $0.limit }
-        services.condition.note(
-            .disk,
-            hung.map {
-                "has a disk that does not respond: a sync of \($0.name) has taken over \($0.limit.components.seconds) s"
-            })
+        var hung: String? = watched.first { $0.age >= $0.limit }.map {
+            "a sync of \($0.name) has taken over \($0.limit.components.seconds) s"
+        }
+        // A write waits for up to two syncs, so it times out although each of them ends.
+        if watched[0].slowRun > .zero, watched[0].slowRun + watched[0].age >= watched[0].limit {
+            hung = "each recent sync of \(watched[0].name) has taken over 1 s"
+        }
+        services.condition.note(.disk, hung.map { "has a disk that does not respond: \($0)" })
         messages.health.set(local, isStalled: hung != nil)
         if watched[0].age >= .nanoseconds(HealthEstimate.ceilingNanoseconds) {
             messages.shards[0].noteLocalStall(.write, for: watched[0].age.clampedNanoseconds)

@@ -45,6 +45,9 @@ extension Node {
     /// Whether a dead node is being removed, according to this node's metadata.
     package var isRemoving: Bool { services.metadata.current?.changes.contains { $0.kind == .remove } == true }
 
+    /// Whether a ring change in progress has handed over a range, according to this node's metadata.
+    package var hasHandedOver: Bool { services.metadata.current?.changes.contains { !$0.handedOver.isEmpty } == true }
+
     /// Whether a ring or replication change is in progress, according to this node's metadata.
     package var isRingChanging: Bool {
         services.metadata.current.map { !$0.changes.isEmpty || !$0.formerReplications.isEmpty } ?? false

@@ -21,8 +21,8 @@ final class WaitSampler: @unchecked Sendable {
     private var resumedNanoseconds: UInt64 = 0
     /// The durable position of the commit log while it has waiters, and when it was first seen.
     private var sync: (position: LogPosition, sinceNanoseconds: UInt64)?
-    /// The number of disk reads that have ended while others are in progress, and when it was first seen.
-    private var reads: (endedCount: Int, sinceNanoseconds: UInt64)?
+    /// The number of disk reads that had begun by some time, until as many have ended.
+    private var reads: (begunCount: Int, sinceNanoseconds: UInt64)?
 
     init(_ shard: ShardCoordination, _ addresses: MemberAddresses, _ requests: SlowRequests) {
         (self.view, self.replica, self.addresses, self.requests) = (shard.view, shard.replica, addresses, requests)
@@ -62,15 +62,16 @@ final class WaitSampler: @unchecked Sendable {
         }
     }
 
-    /// Tells the node's health estimate when no disk read of this shard has ended for a second.
+    /// Tells the node's health estimate how long the disk takes for as many reads as it had in progress. That is the mean
+    /// wait of a read (Little's law), so a few slow ones among many do not count.
     private func watchDiskReads(at now: UInt64) {
         let cache: BlockCache = replica.store.cache
-        guard let reads, cache.diskReadCount > 0, reads.endedCount == cache.endedDiskReadCount else {
-            self.reads = cache.diskReadCount > 0 ? (cache.endedDiskReadCount, now) : nil
+        guard let reads, cache.endedDiskReadCount < reads.begunCount else {
+            self.reads = cache.diskReadCount > 0 ? (cache.endedDiskReadCount + cache.diskReadCount, now) : nil
             return
         }
         let waited: UInt64 = now &- max(reads.sinceNanoseconds, resumedNanoseconds)
-        if waited >= HealthEstimate.ceilingNanoseconds { view.messages.noteLocalStall(.read, for: waited) }
+        if waited > 0 { view.messages.noteLocalStall(.read, for: waited) }
     }
 
     private func continueOrSleep() {

@@ -67,6 +67,16 @@ extension AvailabilityRun {
         return count
     }
 
+    /// The slow replica takes less than twice as long as the remote ones, but is still the worse choice.
+    func checkGlobalReads() async throws {
+        try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
+        let node: Int = generator.pick(local)
+        await during([.distance(nodes: remote, milliseconds: 40)], seconds: 30) {
+            await compare(
+                .read, through: local.filter { $0 != node }, node, .distance(nodes: [node], milliseconds: 100))
+        }
+    }
+
     /// Writes at EACH_QUORUM must not fail even while the coordinators learn that a relay has stopped.
     func checkRelays() async throws {
         try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
@@ -86,9 +96,13 @@ extension AvailabilityRun {
         await during([.distance(nodes: remote, milliseconds: 40)], seconds: 25) {
             _ = await writes(seconds: 2)
             let start: UInt64 = cluster.world.nowNanoseconds + UInt64(AvailabilityRun.graceSeconds) * 1_000_000_000
-            let sick: [TimedRequest] = await during([.stutter(node: relay, periodMilliseconds: 4_000)], seconds: 12) {
-                await writes(seconds: 10)
-            }
+            let faults: [Fault] =
+                situation == .slowRelay
+                ? [.stutter(node: relay, periodMilliseconds: 4_000)]
+                : remote.filter { $0 != relay }.flatMap {
+                    [.oneWay(from: relay, to: $0), .oneWay(from: $0, to: relay)]
+                }
+            let sick: [TimedRequest] = await during(faults, seconds: 12) { await writes(seconds: 10) }
             violations += AvailabilityChecker.failures(in: sick.filter { $0.sentAt < start })
             cluster.nodes[relay].kill()
             await cluster.clients.pause(for: .seconds(AvailabilityRun.graceSeconds))

@@ -27,7 +27,10 @@ extension AvailabilityRun {
             await cluster.clients.pause(for: .seconds(AvailabilityRun.graceSeconds))
             await checkFeedRead(on: coordinators[0])
             await measured
-            if case .hungDisk = faults[0] { try await checkReport(ofHung: node, others) }
+            if case .hungDisk = faults[0] {
+                try await checkReport(ofHung: node, others)
+                try await checkPrepare(on: node)
+            }
             return await requests.filter { $0.sentAt >= start }
         }
         _ = await client.load(
@@ -55,9 +58,33 @@ extension AvailabilityRun {
 
     /// Like `checkSick`, for one kind of request that learns nothing from the others.
     func checkAlone(_ kind: SampleRequest, _ node: Int, _ fault: Fault, rate: Int) async throws {
-        let others: [Int] = cluster.nodes.indices.filter { $0 != node }
-        let seconds: Int = AvailabilityRun.graceSeconds + AvailabilityRun.measuredSeconds
         try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
+        await compare(kind, through: cluster.nodes.indices.filter { $0 != node }, node, fault, rate: rate)
+    }
+
+    func checkColdScans(_ node: Int, _ fault: Fault) async throws {
+        try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
+        for each in cluster.nodes {
+            each.flushAndCompact(tables: [])
+            each.machine.disk.faults.cacheMissProbability = 1
+        }
+        // The estimates forget the writes meanwhile.
+        try await cluster.clients.sleep(for: .seconds(20))
+        await compare(.scan, through: cluster.nodes.indices.filter { $0 != node }, node, fault)
+    }
+
+    func checkCrawlingDisk(_ node: Int, _ others: [Int]) async throws {
+        try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
+        let duration: Duration = .milliseconds(generator.pick([1_400, 2_500]))
+        cluster.nodes[node].machine.disk.faults.latency = SimulatedLatency(minimum: duration, maximum: duration)
+        async let requests: [TimedRequest] = client.load([.write], through: others, perSecond: 100, seconds: 14)
+        await cluster.clients.pause(for: .seconds(10))
+        try await checkReport(ofHung: node, others)
+        violations += AvailabilityChecker.failures(in: await requests)
+    }
+
+    func compare(_ kind: SampleRequest, through others: [Int], _ node: Int, _ fault: Fault, rate: Int = 100) async {
+        let seconds: Int = AvailabilityRun.graceSeconds + AvailabilityRun.measuredSeconds
         _ = await client.load([kind], through: others, perSecond: 100, seconds: 1)
         let start: UInt64 = cluster.world.nowNanoseconds + UInt64(AvailabilityRun.graceSeconds) * 1_000_000_000
         let sick: [TimedRequest] = await during([fault], seconds: seconds) {
@@ -84,6 +111,16 @@ extension AvailabilityRun {
             Violation(
                 .healthyQuorumAnswers, subject: "feed read", reason: failure ?? "it took \(milliseconds) ms",
                 history: []))
+    }
+
+    /// Drivers prepare a statement on every node, and wait for all.
+    private func checkPrepare(on node: Int) async throws {
+        let start: UInt64 = cluster.world.nowNanoseconds
+        try await client.prepare("SELECT c FROM sim.rows WHERE k = ?", on: node)
+        let milliseconds: UInt64 = (cluster.world.nowNanoseconds - start) / 1_000_000
+        guard milliseconds > 50 else { return }
+        violations.append(
+            Violation(.sickIsNoWorseThanDead, subject: "PREPARE", reason: "it took \(milliseconds) ms", history: []))
     }
 
     private func shareOfReads(_ node: Int, through others: [Int]) async throws -> Double {

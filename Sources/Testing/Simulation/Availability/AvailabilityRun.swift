@@ -19,6 +19,10 @@ package final class AvailabilityRun: @unchecked Sendable {
         case hungCoordinator = "hung-coordinator"
         /// Clients only scan, so that no timed request shows the slow link.
         case slowLinkInScans = "slow-link-in-scans"
+        /// Clients only scan rows that are in no cache, and one disk is slow or hangs.
+        case sickDiskInScans = "sick-disk-in-scans"
+        /// Every sync of one disk ends, but too late for the writes that wait for it.
+        case crawlingDisk = "crawling-disk"
         /// Clients only write to a table with a view, at a rate that would fill its backlog.
         case slowViewReplica = "slow-view-replica"
         case healthy
@@ -29,6 +33,10 @@ package final class AvailabilityRun: @unchecked Sendable {
         case hungRegion = "hung-region"
         /// One replica of the other region pauses, and writes at EACH_QUORUM may be relayed through it.
         case slowRelay = "slow-relay"
+        /// One replica of the other region is cut off from the rest of that region.
+        case cutRelay = "cut-relay"
+        /// One local replica is slow, and reads at QUORUM need a remote one in any case.
+        case slowBesideRegion = "slow-beside-region"
         case rackInJoin = "rack-in-join"
         case rackInDecommission = "rack-in-decommission"
         case rackInMove = "rack-in-move"
@@ -58,11 +66,16 @@ package final class AvailabilityRun: @unchecked Sendable {
         switch situation {
         case .slowLink, .pauses, .packetLoss, .oneWayLink, .slowDisk, .hungDisk, .hungCoordinator, .slowLinkInScans:
             shape = ClusterShape(threeRacksOf: generator.pick([3, 4, 6]))
+        case .sickDiskInScans, .crawlingDisk:
+            shape = ClusterShape(threeRacksOf: 3)
+            settings["file_cache_size"] = "0MiB"
         case .slowViewReplica: (shape, shardCount) = (ClusterShape(threeRacksOf: 6), 1)
         case .healthy, .overloaded: shape = ClusterShape(threeRacksOf: 3)
-        case .slowRegion, .fullRegion, .hungRegion, .slowRelay:
+        case .slowRegion, .fullRegion, .hungRegion, .slowRelay, .cutRelay, .slowBesideRegion:
             shape = ClusterShape(twoDatacentersOf: 6, replicationFactor: 3, rackCount: 3)
             shardCount = min(shardCount, 2)
+            // This gives each peer the smallest backlog, which the writers fill within the write timeout.
+            settings["memtable_heap_space"] = "24MiB"
         case .rackInJoin, .rackInDecommission, .rackInMove, .rackInReplacement:
             shape = ClusterShape(threeRacksOf: 9)
             shardCount = min(shardCount, 4)
@@ -108,11 +121,16 @@ package final class AvailabilityRun: @unchecked Sendable {
         case .slowDisk: try await checkSick(node, [.slowDisk(node: node, milliseconds: generator.pick([50, 300]))])
         case .hungDisk, .hungCoordinator: try await checkSick(node, [.hungDisk(node: node)])
         case .slowLinkInScans: try await checkAlone(.scan, node, .distance(nodes: [node], milliseconds: 200), rate: 100)
+        case .sickDiskInScans:
+            try await checkColdScans(
+                node, generator.pick([.hungDisk(node: node), .slowDisk(node: node, milliseconds: 300)]))
+        case .crawlingDisk: try await checkCrawlingDisk(node, others)
         case .slowViewReplica:
             try await checkAlone(.viewWrite, node, .distance(nodes: [node], milliseconds: 1_400), rate: 2_500)
         case .healthy, .overloaded: try await checkExtraReads()
         case .slowRegion, .fullRegion, .hungRegion: try await checkLocalThroughput()
-        case .slowRelay: try await checkRelays()
+        case .slowRelay, .cutRelay: try await checkRelays()
+        case .slowBesideRegion: try await checkGlobalReads()
         case .rackInJoin, .rackInDecommission, .rackInMove, .rackInReplacement: try await checkRackOutage()
         }
     }

@@ -43,6 +43,8 @@ final class SampleClient: @unchecked Sendable {
         _ = try await connections[node]?.query(text, values: values, options: QueryOptions(consistency: level))
     }
 
+    func prepare(_ text: String, on node: Int) async throws { _ = try await connections[node]?.prepare(text) }
+
     /// Returns the number for the next request of each kind.
     func nextNumber() -> Int32 {
         number += 1

@@ -14,6 +14,8 @@ package enum SampleRequest: String, Sendable, CaseIterable {
     case textSearch = "BM25 search"
     case counter = "counter update"
     case viewWrite = "write with a view"
+    /// It moves the view's row to another partition.
+    case viewUpdate = "update with a view"
     case feedWrite = "write with a feed"
     case loggedBatch = "logged batch"
     case conditionalWrite = "conditional write"
@@ -34,11 +36,12 @@ package enum SampleRequest: String, Sendable, CaseIterable {
         "CREATE TABLE sim.serial (k int PRIMARY KEY, v int)",
     ]
 
-    /// The rows that searches and failed conditions find.
+    /// The rows that searches, updates and failed conditions find.
     static let contents: [String] = (0..<constantRowCount).flatMap { key in
         [
             "INSERT INTO sim.indexed (k, v, t) VALUES (\(key), \(key), 'word\(key) text')",
             "INSERT INTO sim.serial (k, v) VALUES (\(-1 - key), 0)",
+            "INSERT INTO sim.base (k, v) VALUES (\(-1 - key), \(key))",
         ]
     }
     private static let constantRowCount: Int32 = 40
@@ -53,7 +56,7 @@ package enum SampleRequest: String, Sendable, CaseIterable {
         case .indexQuery: "SELECT k FROM sim.indexed WHERE v = ?"
         case .textSearch: "SELECT k FROM sim.indexed ORDER BY t BM25 OF ? LIMIT 1"
         case .counter: "UPDATE sim.counts SET v = v + 1 WHERE k = ?"
-        case .viewWrite: "INSERT INTO sim.base (k, v) VALUES (?, ?)"
+        case .viewWrite, .viewUpdate: "INSERT INTO sim.base (k, v) VALUES (?, ?)"
         case .feedWrite: "INSERT INTO sim.fed (k, v) VALUES (?, ?)"
         case .loggedBatch:
             "BEGIN BATCH INSERT INTO sim.rows (k, c) VALUES (?, 1); INSERT INTO sim.rows (k, c) VALUES (?, 1); APPLY BATCH"
@@ -77,7 +80,9 @@ package enum SampleRequest: String, Sendable, CaseIterable {
         case .readWithIN: return [earlier, earlier - 1, earlier - 2]
         case .scan, .indexQuery: return [constant]
         case .textSearch: return ["word\(constant)"]
-        case .viewWrite, .feedWrite: return [number, number]
+        // With equal keys, the view's row would have the replicas of its base row.
+        case .viewWrite, .feedWrite: return [number, million + number]
+        case .viewUpdate: return [-1 - constant, 2 * million + number]
         case .loggedBatch: return [million + number, 2 * million + number]
         case .failedCondition: return [-1 - constant]
         case .transaction: return [million + number, million + number, 2 * million + number]

@@ -45,7 +45,14 @@ struct UnusualRingActions {
         try await console.underFaults {
             if behindReplication { try await ring.changeOneFactor() }
             console.note("\(path) for node\(subject.node + 1): \(await ring.begin(path, parameters, at: coordinator))")
-            await console.sleep(milliseconds: site.generator.below(8 << site.generator.below(8)))
+            if site.generator.oneIn(2) {
+                // A random moment seldom lies between the first handover and the end.
+                for _ in 0..<3_000 where site.cluster.nodes[coordinator].running?.hasHandedOver == false {
+                    await console.sleep(milliseconds: 1)
+                }
+            } else {
+                await console.sleep(milliseconds: site.generator.below(8 << site.generator.below(8)))
+            }
             console.note("abort: \(await ring.begin("/ring/abort", [("node", "\(subject.id)")], at: coordinator))")
         }
         // A command with an unknown outcome may still be in flight.

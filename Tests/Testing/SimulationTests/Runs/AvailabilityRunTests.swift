@@ -8,7 +8,7 @@ import Testing
         [AvailabilityRun.Situation.hungCoordinator, .slowLink, .overloaded, .fullRegion, .rackInDecommission],
         long: [
             .pauses, .packetLoss, .oneWayLink, .slowDisk, .hungDisk, .healthy, .slowRegion, .hungRegion, .slowRelay,
-            .slowLinkInScans, .slowViewReplica,
+            .slowLinkInScans, .slowViewReplica, .cutRelay, .slowBesideRegion, .sickDiskInScans, .crawlingDisk,
             .rackInJoin, .rackInMove, .rackInReplacement,
         ])
 
@@ -16,6 +16,12 @@ import Testing
         let report = try AvailabilityRun(seed: 1, situation: situation).report()
         #expect(report.hasPassed, "\(report.text)")
         #expect(report.operationCount > 1_000)
+    }
+
+    /// This seed draws 16 shards, each of which may send a burst of spares.
+    @Test func manyShardsDoNotMultiplyTheBurstOfSpares() throws {
+        let report = try AvailabilityRun(seed: 3012, situation: .overloaded).report()
+        #expect(report.hasPassed, "\(report.text)")
     }
 
     #if PLANTS

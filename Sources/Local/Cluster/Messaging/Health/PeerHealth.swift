@@ -35,7 +35,7 @@ package final class PeerHealth: Sendable {
     /// Whether this node should leave its reads and counter updates to other replicas.
     ///
     /// That costs a round trip, so it must be far behind the median peer and not only behind the best. Without samples
-    /// of any peer, its disk must have made no progress for a second.
+    /// of any peer, its disk must take half a second.
     package func isFarBehind(_ local: NodeID, peers: [NodeID], at now: UInt64) -> Bool {
         var all: [PeerCondition] = conditions(of: peers + [local], at: now)
         guard let own = all.popLast() else { return false }

@@ -32,10 +32,14 @@ package struct ResponseTimes: Sendable {
         private var count: UInt64 = 0
         private var total: UInt64 = 0
 
-        var nanoseconds: UInt64? { count == 0 ? nil : total / count }
+        var nanoseconds: UInt64? { count == 0 ? nil : min(total / count, HealthEstimate.ceilingNanoseconds) }
 
         fileprivate mutating func add(_ nanoseconds: UInt64) {
             count &+= 1
+            extend(by: nanoseconds)
+        }
+
+        fileprivate mutating func extend(by nanoseconds: UInt64) {
             total &+= min(nanoseconds, HealthEstimate.ceilingNanoseconds)
         }
     }
@@ -63,6 +67,9 @@ package struct ResponseTimes: Sendable {
         if nanoseconds >= HealthEstimate.ceilingNanoseconds { hasMissingAnswer = true }
         add(kind, nanoseconds)
     }
+
+    /// Adds the time that the peer's disk takes for a read to the probe that it has just answered.
+    mutating func addDiskWait(_ nanoseconds: UInt64) { reads.extend(by: nanoseconds) }
 
     package mutating func addFailedConnection() {
         isUnreachable = true

@@ -7,6 +7,8 @@ extension ShardMessages {
 
     package var health: PeerHealth { context.health }
 
+    package var shardCount: Int { context.host.loops.count }
+
     /// Whether a node has answered nothing for a second, or cannot be reached, regardless of gossip.
     public func isSilent(_ node: NodeID) -> Bool { condition(of: node).isSilent }
 
@@ -64,7 +66,7 @@ extension ShardMessages {
         link.times.addAnswer(.write, after: waitNanoseconds(since: nanoseconds))
     }
 
-    /// Records how long this node has waited for its own disk without any progress.
+    /// Records how long this node has waited for its own disk.
     package func noteLocalStall(_ kind: RequestClass, for nanoseconds: UInt64) {
         #if PLANTS
         if InjectedBug.isEnabled(.overlookHungDisk) { return }
@@ -143,13 +145,29 @@ extension ShardMessages {
 
     private func probe(_ link: PeerLink) {
         let outcome: SendOutcome = link.begin(
-            .probe, for: DiscardingReceiver(), tag: 0, timeoutMilliseconds: ShardMessages.probeTimeoutMilliseconds)
+            .probe, for: ProbeReceiver(link), tag: 0, timeoutMilliseconds: ShardMessages.probeTimeoutMilliseconds)
         if outcome == .ready { link.end() }
     }
 
-    /// Discards the response, because only its time matters.
-    private final class DiscardingReceiver: ReplyReceiver {
-        func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {}
+    /// Answers with this node's own read estimate in nanoseconds (u32) if that is high, because a probe reads no disk.
+    func answerProbe(_ address: ReplyAddress) {
+        let own: UInt64 = condition(of: context.identity.node).reads.nanoseconds
+        var body = ByteWriter(capacity: 4)
+        if own >= PeerCondition.farBehindNanoseconds / 2 { body.write(UInt32(clamping: own)) }
+        reply(address, body.span)
+    }
+
+    /// The time of the response is sampled like that of any read.
+    private final class ProbeReceiver: ReplyReceiver {
+        private let link: PeerLink
+
+        init(_ link: PeerLink) { self.link = link }
+
+        func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
+            var reader = ByteReader(body)
+            if let wait = try? reader.readUInt32() { link.times.addDiskWait(UInt64(wait)) }
+        }
+
         func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {}
     }
 }
