@@ -2,6 +2,7 @@ import Synchronization
 
 /// Code that runs only when faults coincide. The simulator counts it, so that a branch that no seed reaches is noticed
 /// (docs/simulation.md). The idea is FoundationDB's `CODE_PROBE`.
+@usableFromInline
 package enum RareBranch: String, CaseIterable, Sendable {
     case readLosesReplica = "read-loses-replica"
     case spareForLaggard = "spare-for-laggard"
