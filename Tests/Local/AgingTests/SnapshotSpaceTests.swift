@@ -160,36 +160,30 @@ import Testing
         }
     }
 
-    /// One shard must copy all of the table at once, which takes more than half of the free space.
-    @Test func aSingleShardRemovesGarbageBesideARotatedSnapshot() throws {
-        try TightDiskTests.run(shardCount: 1, diskByteCount: 64 << 20) { node in
-            for key in 0..<1_350 { try await node.write(key) }
-            try await node.engine.compact(table: node.definition.id)
-            for day in 0..<16 {
-                let older = try await node.engine.snapshots()
+    /// The manual's rule: 3.5 times the live data, plus four or twelve times what is written while one snapshot is kept.
+    @Test(arguments: seeds(3, long: 24)) func aDiskOfTheAdvisedSizeTakesAllWritesBesideSnapshots(seed: UInt64) throws {
+        var choices = SeededGenerator(seed: seed)
+        let shardCount = [1, 2, 8][Int(seed % 3)]
+        let (strategy, factor) = seed % 4 == 3 ? ("Leveled", 12) : ("Unified", 4)
+        let keptCount = try #require([1, 1, 3, 7, 30].randomElement(using: &choices))
+        let rowCount = 1_200
+        let busiestDay = max(24, (600 / keptCount) >> Int.random(in: 0...4, using: &choices))
+        let diskByteCount = (rowCount * 7 / 2 + factor * keptCount * busiestDay) * TightDiskNode.rowByteCount
+        // Without garbage removal, this would fill the disk.
+        let dayCount = 3 * rowCount / busiestDay + 4 * keptCount
+        try TightDiskTests.run(seed: seed, shardCount: shardCount, diskByteCount: diskByteCount, strategy: strategy) {
+            node in
+            node.random = SeededGenerator(seed: seed)
+            for key in 0..<rowCount { try await node.write(key) }
+            for day in 0..<dayCount {
                 try await node.engine.snapshot(named: "day\(day)")
-                try await node.engine.remove(older)
-                try await node.host.time.sleep(for: .seconds(1_800))
-                try await Self.overwrite(node, count: 200)
+                try await node.engine.remove(node.engine.snapshots().filter { $0.name == "day\(day - keptCount)" })
+                for _ in 0..<2 {
+                    try await node.host.time.sleep(for: .seconds(min(700, 30_000 / dayCount)))
+                    try await Self.overwrite(node, count: busiestDay / (node.random.next() % 6 == 0 ? 16 : 2))
+                }
             }
-            let balance = try await node.engine.ledger.measure()
-            #expect(balance.tableByteCount < 36 << 20, "21 MiB are live, and 50 were overwritten: \(balance)")
-        }
-    }
-
-    /// Copies gain nothing while the snapshot stays.
-    @Test func garbageRemovalBesideASingleSnapshotLeavesTheSpaceToWrites() throws {
-        try TightDiskTests.run(shardCount: 8, diskByteCount: 96 << 20) { node in
-            let id = node.definition.id
-            try await node.engine.setAutoCompactionEnabled(false, tables: [id])
-            for key in 0..<2_750 { try await node.write(key) }
-            try await node.engine.compact(table: id)
-            for key in 0..<1_200 { try await node.write(key) }
-            try await node.engine.snapshot(named: "once")
-            try await node.engine.setAutoCompactionEnabled(true, tables: [id])
-            try await node.host.time.sleep(for: .seconds(1_800))
-            try await Self.overwrite(node, count: 900)
-            #expect(node.engine.health.count(of: .refusal) == 0)
+            #expect(node.engine.health.count(of: .refusal) == 0, "\(shardCount) shards, \(keptCount) snapshots")
         }
     }
 

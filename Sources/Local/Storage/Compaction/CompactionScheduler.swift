@@ -25,8 +25,6 @@ package final class CompactionScheduler: @unchecked Sendable {
     private(set) var isQuiet = false
     /// The share of each table that may be garbage. It falls as the disk fills.
     private(set) var garbageLimit: Double = GarbagePolicy.largestLimit
-    /// As of the last measurement.
-    private(set) var freeByteCount: Int = .max
     private var idleTimer: (any LoopTimer)?
     private var reportTimer: (any LoopTimer)?
     private var memtableTimer: (any LoopTimer)?
@@ -120,8 +118,8 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     /// Adapts `garbageLimit` to the free disk space. If it changes notably, all tables are checked again.
     func noteBalance(_ balance: DiskBalance) {
-        freeByteCount = balance.freeByteCount + balance.returningByteCount
-        let limit: Double = GarbagePolicy.limit(freeByteCount: freeByteCount, usedByteCount: balance.tableByteCount)
+        let limit: Double = GarbagePolicy.limit(
+            freeByteCount: balance.freeByteCount + balance.returningByteCount, usedByteCount: balance.tableByteCount)
         let isExtreme: Bool = limit == GarbagePolicy.smallestLimit || limit == GarbagePolicy.largestLimit
         guard abs(limit - garbageLimit) > (isExtreme ? 0 : garbageLimit / 16) else { return }
         garbageLimit = limit

@@ -29,7 +29,6 @@ struct CompactionState {
     }
     /// How often such copies were refused, and the space and the garbage of the last ones.
     var refusedCopies: (count: Int, byteCount: Int, garbageShare: Double) = (0, 0, 0)
-    var rotation: SnapshotRotation = SnapshotRotation()
     /// Exists while `garbagecollect` runs.
     weak var tombstones: TombstoneCache?
     /// See `CompactionContext.idleCreditByteCount`.

@@ -12,9 +12,6 @@ struct SnapshotCopies {
         let byteCount: Int
     }
 
-    /// The share of garbage from which its removal is worth the space of the copies.
-    static let muchGarbageShare: Double = 1.0 / 8
-
     let table: TableStore
     private var isAutomatic: Bool = false
     /// The generations that are kept, or were when they were replaced.
@@ -24,15 +21,11 @@ struct SnapshotCopies {
     /// The share of the inputs that their rewrite is expected to remove. Nil until it is measured.
     private var garbageShare: Double?
     private var reservedByteCount: Int = 0
-    /// The writes that are expected until the next snapshot.
-    private let expectedByteCount: Int?
 
     private var shard: ShardStore { table.shard }
 
     init(table: TableStore) {
         self.table = table
-        self.expectedByteCount = table.compaction.rotation.expectedByteCount(
-            flushedByteCount: table.shard.ledger.flushedByteCount)
     }
 
     init(of files: [LiveSSTable], in table: TableStore, isAutomatic: Bool) async throws(StorageError) {
@@ -86,16 +79,14 @@ struct SnapshotCopies {
             isUrgent: true)
     }
 
-    /// Only a command may take all space of writes. The removal of much garbage leaves what they need until the next snapshot,
-    /// when its space returns; the disk would otherwise fill for good. If none is expected, it leaves a quarter of the disk.
+    /// Only a command may take all space of writes. The removal of much garbage comes close, because its space returns with
+    /// the next snapshot, and the disk would otherwise fill for good.
     private func limit(at balance: DiskBalance, isUrgent: Bool) -> Int {
         guard isAutomatic else { return balance.growthByteCount }
-        let urgent: Int = isUrgent ? balance.growthByteCount / 2 : .min
-        guard garbageShare ?? 0 >= SnapshotCopies.muchGarbageShare else {
-            return max(urgent, balance.duplicableByteCount)
-        }
-        let left: Int = expectedByteCount.map { max($0, balance.diskByteCount / 32) } ?? balance.diskByteCount / 4
-        return max(urgent, balance.growthByteCount - left)
+        let removesGarbage: Bool = garbageShare ?? 0 >= 1.0 / 8
+        return max(
+            balance.duplicableByteCount, isUrgent ? balance.growthByteCount / 2 : .min,
+            removesGarbage ? balance.growthByteCount - balance.diskByteCount / 16 : .min)
     }
 
     private mutating func reserve(

@@ -183,7 +183,6 @@ final class MemtableFlusher: @unchecked Sendable {
             table.hashCache.advanceVersion()
             forget(frozen, of: table)
             table.counters.recordFlush(byteCount: frozen.file?.byteCount ?? 0)
-            shard.ledger.addFlushed(frozen.file?.byteCount ?? 0)
             shard.logFlushed(table.id, upTo: frozen.flushed)
         }
         for (table, _) in batch { shard.maintenance.scheduler.requestCompaction(table) }

@@ -31,10 +31,6 @@ extension TableStore {
         context.isQuiet = shard.maintenance.scheduler.isQuiet
         context.idleCreditByteCount = compaction.idleCreditByteCount
         context.garbageLimit = shard.maintenance.scheduler.garbageLimit
-        // Beside rotated snapshots, garbage goes only with a full copy, which must still fit by then.
-        if compaction.rotation.isKnown, sstableByteCount > shard.maintenance.scheduler.freeByteCount / 3 {
-            context.garbageLimit = min(context.garbageLimit, SnapshotCopies.muchGarbageShare)
-        }
         context.garbage = compaction.garbage
         if let mean = counters.meanFlushByteCount {
             context.flushByteCount = max(CompactionContext.smallestFlushByteCount, mean)

@@ -91,9 +91,6 @@ final class ShardBackups: @unchecked Sendable {
     /// - Parameter linksPerSecond: the maximum links per second, or nil for no limit.
     func linkFiles(of table: TableStore, into directory: String, linksPerSecond: Int? = nil) async throws(StorageError)
     {
-        table.compaction.rotation.noteSnapshot(
-            flushedByteCount: table.shard.ledger.flushedByteCount,
-            leastByteCount: table.shard.ledger.tableByteCount / 256)
         // This list retains the SSTables, so that compaction cannot delete one before it is linked.
         let files: [LiveSSTable] = table.sstables
         let unneeded: TokenRanges = table.rangeState.states.tokens { !$0.isNeeded }

@@ -31,7 +31,6 @@ package final class DiskLedger: Sendable {
         var largestSSTables: [Store: Int] = [:]
         var largestByteCount: Int = 0
         var retiredByteCount: Int = 0
-        var flushedByteCount: Int = 0
         var compactionCount: Int = 0
         /// Since when writes have had no space.
         var exhaustedNanoseconds: UInt64?
@@ -121,13 +120,6 @@ package final class DiskLedger: Sendable {
             state.largestByteCount = state.largestSSTables.values.max() ?? 0
         }
     }
-
-    func addFlushed(_ byteCount: Int) { state.withLock { $0.flushedByteCount += byteCount } }
-
-    /// What all shards have flushed since the node started.
-    var flushedByteCount: Int { state.withLock { $0.flushedByteCount } }
-
-    var tableByteCount: Int { state.withLock { $0.tableByteCount } }
 
     /// Counts replaced SSTables until they are removed, which subtracts them.
     func addRetired(_ byteCount: Int) { state.withLock { $0.retiredByteCount += byteCount } }
