@@ -350,7 +350,7 @@ public final class RowReads: @unchecked Sendable {
         let candidates: UInt64 = plan.alive(view.liveness) & read.group.members | read.asked
         let ranking: ReplicaRanking = view.ranking(candidates, of: plan)
         guard let spare = ranking.first(of: candidates & ~read.asked & ~plan.localBit) else { return true }
-        read.hasMetLaggard = ranking.isFarBehind(read.awaited, spare: spare)
+        read.hasMetLaggard = ranking.isFarBehind(read.awaited, spare: spare, isTimed: true)
         guard view.spares.admits(cost: read.speculation.cost, isForLaggard: read.hasMetLaggard) else { return false }
         speculationCounts[read.table, default: 0] += 1
         query(read, plan, spare, RowReads.speculationTimeoutMilliseconds, isSpeculative: true)

@@ -42,8 +42,8 @@ public final class ClusterView: @unchecked Sendable {
         ReplicaRanking(candidates, of: plan, self)
     }
 
-    /// Returns the live replicas that are far behind the others.
-    package func laggards(of plan: ReplicaPlan) -> UInt64 { ranking(plan.alive(liveness), of: plan).farBehind }
+    /// Returns the live peers among some replicas that are far behind the others in writing.
+    package func slowWriters(of plan: ReplicaPlan) -> UInt64 { ranking(plan.alive(liveness), of: plan).slowWriters }
 
     /// Returns some positions without those that are far behind, if the rest can meet a requirement.
     package func withoutLaggards(_ positions: UInt64, of plan: ReplicaPlan, under rule: ConsistencyRequirement)

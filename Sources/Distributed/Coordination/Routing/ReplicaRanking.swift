@@ -46,15 +46,26 @@ struct ReplicaRanking {
     /// The candidates that are not worth waiting for if another can answer instead.
     var farBehind: UInt64 { positions { lag($0) >= PeerCondition.farBehindNanoseconds } }
 
+    /// The peers among the candidates that are far behind in writing.
+    var slowWriters: UInt64 {
+        positions {
+            $0 != plan.localPosition
+                && plan.link(at: $0, of: view.messages).condition.writeLag(
+                    behind: plan.set.isLocal[$0] ? best : bestRemote) >= PeerCondition.farBehindNanoseconds
+        }
+    }
+
     /// The candidates that are silent, refuse writes or have a hung disk. Unlike a lag, all coordinators see that alike.
     var unusable: UInt64 { positions { lag($0) >= HealthEstimate.ceilingNanoseconds } }
 
     /// Whether one of the awaited replicas is far behind a spare. Asking the spare then moves load instead of adding to it.
     ///
     /// It probes those without recent samples, for the next call.
-    func isFarBehind(_ awaited: UInt64, spare: Int) -> Bool {
+    ///
+    /// - Parameter isTimed: whether the wait is itself a sample, which then includes the replica's disk.
+    func isFarBehind(_ awaited: UInt64, spare: Int, isTimed: Bool = false) -> Bool {
         for position in Positions(awaited & candidates | 1 << UInt64(spare)) {
-            view.messages.examine(plan.set.node(at: position))
+            view.messages.examine(plan.set.node(at: position), forDisk: !isTimed)
         }
         return Positions(awaited & candidates).contains { lag($0) >= lag(spare) &+ PeerCondition.farBehindNanoseconds }
     }

@@ -70,7 +70,7 @@ extension WriteCoordinator {
             let ranking: ReplicaRanking = view.ranking(group, of: plan)
             let isOverdue: Bool = ranking.isFarBehind(after: now &- min(now, operation.startNanoseconds))
             for position in Positions(waiting)
-            where relays == 0 ? isOverdue : ranking.isFarBehind(relays, spare: position) {
+            where relays == 0 ? isOverdue : ranking.isFarBehind(relays, spare: position, isTimed: true) {
                 guard operation.isActive, operation.generation == generation else { return }
                 reached(.relayBypassed)
                 operation.bypassRelay(position, plan.set.node(at: position))

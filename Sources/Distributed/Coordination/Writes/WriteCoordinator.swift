@@ -115,16 +115,25 @@ public final class WriteCoordinator: @unchecked Sendable {
     }
 
     /// Starts a write to some positions of a current plan. It succeeds when all of them have it; those that fail get a hint.
+    ///
+    /// - Parameter hinted: further peers that get a hint and are not waited for. One whose link is idle also gets the write,
+    ///   so that its estimate stays current.
     package func write(
-        _ mutation: RawSpan, to table: TableStore?, _ plan: ReplicaPlan, positions: UInt64, ticket: WriteTicket,
-        timeoutMilliseconds: UInt32, observer: any WriteObserver, tag: UInt64
+        _ mutation: RawSpan, to table: TableStore?, _ plan: ReplicaPlan, positions: UInt64, hinted: UInt64 = 0,
+        ticket: WriteTicket, timeoutMilliseconds: UInt32, observer: any WriteObserver, tag: UInt64
     ) {
+        for position in Positions(hinted) where plan.link(at: position, of: view.messages).outstandingCount == 0 {
+            write(
+                mutation, to: table, plan, positions: 1 << UInt64(position), ticket: ticket,
+                timeoutMilliseconds: timeoutMilliseconds, observer: UnobservedWrite(), tag: 0)
+        }
         let rule: ConsistencyRequirement = ConsistencyRequirement([
             ConsistencyRequirement.Group(members: positions, needed: positions.nonzeroBitCount)
         ])
         let operation: WriteOperation = begin(
             mutation, ticket, plan, rule, .all, .simple, timeoutMilliseconds, observer, tag: tag, nil)
         operation.leaveWindow()
+        for position in Positions(hinted) { hint(plan.set.node(at: position), operation) }
         let alive: UInt64 = view.writable(of: plan, for: mutation)
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount) {
             let bit: UInt64 = 1 << UInt64(position)

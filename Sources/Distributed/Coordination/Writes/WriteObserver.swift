@@ -8,3 +8,8 @@ public protocol WriteObserver: AnyObject {
 extension WriteObserver {
     public func holds(byteCount: Int) {}
 }
+
+/// The observer of a write whose outcome nothing depends on.
+final class UnobservedWrite: WriteObserver {
+    func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {}
+}

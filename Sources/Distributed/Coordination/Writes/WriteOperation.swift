@@ -176,7 +176,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
             return
         }
         let (replica, reason): (NodeID, ReplicaFailure) = (plan.set.node(at: position), WriteOperation.reason(failure))
-        if relayed & bit != 0, reason == .nodeDown, !coordinator.view.messages.isSilent(replica) {
+        if relayed & bit != 0, reason == .nodeDown, observer != nil || !coordinator.view.messages.isSilent(replica) {
             // The relay is unreachable or cannot reach the replica, but this node may.
             relayed &= ~bit
             return coordinator.sendAgain(position, replica, self)

@@ -86,7 +86,7 @@ final class ViewDelivery: @unchecked Sendable {
                 try await replica.waitUntilDurable(position)
                 let sender: ViewSender = ViewSender(node: node)
                 guard rest == nil, awaited != .all else {
-                    _ = await sender.send([batch])
+                    _ = await sender.send([batch], to: rest == nil ? .all : .prompt)
                     if try await rest?() == false { suspects.add(Suspect(wholeOf: batch.base)) }
                     return end()
                 }

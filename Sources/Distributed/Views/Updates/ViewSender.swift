@@ -14,6 +14,8 @@ struct ViewSender: Sendable {
         case partners, backups, all
         /// The partners, but the other view replicas of this datacenter instead of those that are far behind.
         case substitutes
+        /// All, with substitutes. Those that are far behind get a hint, so that a sequence of batches keeps its pace.
+        case prompt
     }
 
     private typealias Update = (mutation: [UInt8], batch: ViewBatch)
@@ -60,7 +62,7 @@ struct ViewSender: Sendable {
             guard let view = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes),
                 let (plan, targets) = try? route(to: view, token, from: batch.baseToken, on: shard)
             else { continue }
-            if targets.partners & shard.view.laggards(of: plan) != 0 { return .substitutes }
+            if targets.partners & shard.view.slowWriters(of: plan) != 0 { return .substitutes }
             if targets.backups != 0 { awaited = .partners }
         }
         return awaited
@@ -68,16 +70,20 @@ struct ViewSender: Sendable {
 
     private func positions(
         of recipients: Recipients, _ targets: ViewPairing.Targets, _ plan: ReplicaPlan, on shard: ShardCoordination
-    ) -> UInt64 {
+    ) -> (sent: UInt64, hinted: UInt64) {
+        let all: UInt64 = targets.partners | targets.backups
         switch recipients {
-        case .partners: return targets.partners
-        case .backups: return targets.backups
-        case .all: return targets.partners | targets.backups
-        case .substitutes:
-            let behind: UInt64 = shard.view.laggards(of: plan)
-            guard targets.partners & behind != 0 else { return targets.partners }
-            let local: UInt64 = plan.set.natural.indices.reduce(0) { plan.set.isLocal[$1] ? $0 | 1 << UInt64($1) : $0 }
-            return (targets.partners | local) & ~behind
+        case .partners: return (targets.partners, 0)
+        case .backups: return (targets.backups, 0)
+        case .all: return (all, 0)
+        case .substitutes, .prompt:
+            let behind: UInt64 = shard.view.slowWriters(of: plan)
+            var sent: UInt64 = recipients == .prompt ? all : targets.partners
+            if targets.partners & behind != 0 {
+                for index in plan.set.natural.indices where plan.set.isLocal[index] { sent |= 1 << UInt64(index) }
+            }
+            guard recipients == .prompt else { return (sent & ~behind, 0) }
+            return sent & ~behind == 0 ? (all, 0) : (sent & ~behind, all & behind)
         }
     }
 
@@ -90,10 +96,10 @@ struct ViewSender: Sendable {
         let mutation: [UInt8] = update.mutation
         guard let view = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes),
             let (plan, targets) = try route(to: view, token, from: update.batch.baseToken, on: shard),
-            case let positions = positions(of: recipients, targets, plan, on: shard), positions != 0
+            case (let sent, let hinted) = positions(of: recipients, targets, plan, on: shard), sent != 0
         else { return observer.coordinatedWriteEnded(tag, nil) }
         shard.writes.write(
-            mutation.span.bytes, to: shard.replica.store.table(view), plan, positions: positions,
+            mutation.span.bytes, to: shard.replica.store.table(view), plan, positions: sent, hinted: hinted,
             ticket: update.batch.ticket, timeoutMilliseconds: ViewSender.timeoutMilliseconds, observer: observer,
             tag: tag)
     }

@@ -324,7 +324,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             batch.mutations = try updates(of: rows, in: batch.base).flatMap {
                 $0.mutations(byteLimit: replica.store.log.mutationLimit)
             }
-            _ = await delivery.sender.send([batch])
+            _ = await delivery.sender.send([batch], to: .prompt)
             await Task.yield()
         }
         return !hasMore

@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 import Coordination
 import DataModel
 
@@ -9,7 +10,10 @@ struct PreparedStatementStore {
     /// A statement that is not stored stays cached until a restart, when clients prepare it again.
     func add(_ statement: PreparedStatement, evicting evicted: [PreparedStatement]) async {
         // Drivers prepare on every node and wait for all, so one sick disk would delay each new statement.
-        guard executor.coordination.view.localHealth == .healthy else { return }
+        let view: ClusterView = executor.coordination.view
+        guard view.messages.condition(of: view.local).writes.nanoseconds < HealthEstimate.ceilingNanoseconds / 4 else {
+            return
+        }
         do {
             try await store(statement)
             for old in evicted { try await remove(old.id.bytes) }

@@ -48,12 +48,21 @@ struct NodeStatus: NodeReporting {
             guard metadata.member(NodeID(services.local.hostID))?.state.isStaying == true else {
                 return Readiness(isReady: false, reason: "The node is not a normal member of its cluster.")
             }
+            var counted: NodeHealth = condition
+            if condition[.disk] != nil, areAllDisksStalled(services, metadata) { counted[.disk] = nil }
             // A node serves without a metadata majority, so a caller waiting to start the next node must not block.
             return Readiness(
-                isReady: condition.isServing, reason: condition.isHealthy ? nil : "The node \(condition).")
+                isReady: counted.isServing, reason: condition.isHealthy ? nil : "The node \(condition).")
         } catch {
             return Readiness(isReady: false, reason: error.reason)
         }
+    }
+
+    /// Whether clients would be no better off at a peer, as when shared storage is slow.
+    private func areAllDisksStalled(_ services: any StatusServices, _ metadata: ClusterMetadata) -> Bool {
+        let live: [NodeID] = metadata.members.filter { $0.datacenter == services.local.dataCenter }.map(\.id)
+            .filter { $0 != NodeID(services.local.hostID) && services.gossip.liveness.isAlive($0) }
+        return !live.isEmpty && services.messages.service.conditions(of: live).allSatisfy(\.isStalled)
     }
 
     func version() async -> VersionReport {

@@ -119,10 +119,14 @@ struct DiskWatch: Sendable {
         services.condition.note(.disk, hung.map { "has a disk that does not respond: \($0)" })
         messages.health.set(local, isStalled: hung != nil)
         if watched[0].age >= .nanoseconds(HealthEstimate.ceilingNanoseconds) {
-            messages.shards[0].noteLocalStall(.write, for: watched[0].age.clampedNanoseconds)
+            messages.shards[0].noteLocalWait(.write, for: watched[0].age.clampedNanoseconds)
         }
         let now: UInt64 = services.host.time.monotonicNanoseconds
         let livePeers: [NodeID] = peers.filter(services.gossip.liveness.isAlive)
+        // Its peers' disks may be just as slow.
+        if messages.shards[0].condition(of: local).disk.nanoseconds >= PeerCondition.farBehindNanoseconds / 2 {
+            for peer in livePeers.prefix(8) { messages.shards[0].examine(peer, forDisk: true) }
+        }
         guard !livePeers.isEmpty, messages.health.isFarBehind(local, peers: livePeers, at: now) else { return .healthy }
         return hung == nil ? .farBehind : .stalled
     }

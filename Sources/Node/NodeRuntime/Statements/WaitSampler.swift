@@ -53,6 +53,9 @@ final class WaitSampler: @unchecked Sendable {
         let position: LogPosition = replica.store.log.acknowledgeable
         if let sync, sync.position == position, !replica.durability.isEmpty {
             note(.commitLog, since: sync.sinceNanoseconds)
+            // Plain writes time the log themselves, but conditional ones and those with views do not.
+            let waited: UInt64 = now &- max(sync.sinceNanoseconds, resumedNanoseconds)
+            if waited > 0 { view.messages.noteLocalWait(.write, for: waited) }
         } else {
             sync = replica.durability.isEmpty ? nil : (position, now)
         }
@@ -71,7 +74,7 @@ final class WaitSampler: @unchecked Sendable {
             return
         }
         let waited: UInt64 = now &- max(reads.sinceNanoseconds, resumedNanoseconds)
-        if waited > 0 { view.messages.noteLocalStall(.read, for: waited) }
+        if waited > 0 { view.messages.noteLocalWait(.read, for: waited) }
     }
 
     private func continueOrSleep() {

@@ -1,6 +1,8 @@
 import Cluster
 import DataModel
+import Environment
 import NodeCore
+import NodeRuntime
 import SimulatedHost
 
 /// One sick replica, and none.
@@ -62,7 +64,7 @@ extension AvailabilityRun {
         await compare(kind, through: cluster.nodes.indices.filter { $0 != node }, node, fault, rate: rate)
     }
 
-    func checkColdScans(_ node: Int, _ fault: Fault) async throws {
+    private func startWithColdCaches() async throws {
         try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
         for each in cluster.nodes {
             each.flushAndCompact(tables: [])
@@ -70,17 +72,87 @@ extension AvailabilityRun {
         }
         // The estimates forget the writes meanwhile.
         try await cluster.clients.sleep(for: .seconds(20))
-        await compare(.scan, through: cluster.nodes.indices.filter { $0 != node }, node, fault)
+    }
+
+    private func setDiskLatency(of node: SimulatedNode, to duration: Duration) {
+        node.machine.disk.faults.latency = SimulatedLatency(minimum: duration, maximum: duration)
+    }
+
+    func checkColdScans(_ node: Int, _ fault: Fault) async throws {
+        try await startWithColdCaches()
+        let others: [Int] = cluster.nodes.indices.filter { $0 != node }
+        // These reads need no disk, and must not hide it.
+        async let reads: [TimedRequest] = client.load([.read], through: others, perSecond: 100, seconds: 11)
+        await compare(.scan, through: others, node, fault)
+        _ = await reads
     }
 
     func checkCrawlingDisk(_ node: Int, _ others: [Int]) async throws {
         try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
-        let duration: Duration = .milliseconds(generator.pick([1_400, 2_500]))
-        cluster.nodes[node].machine.disk.faults.latency = SimulatedLatency(minimum: duration, maximum: duration)
+        setDiskLatency(of: cluster.nodes[node], to: .milliseconds(generator.pick([1_400, 2_500])))
         async let requests: [TimedRequest] = client.load([.write], through: others, perSecond: 100, seconds: 14)
         await cluster.clients.pause(for: .seconds(10))
         try await checkReport(ofHung: node, others)
         violations += AvailabilityChecker.failures(in: await requests)
+    }
+
+    /// No node is better than another, so each goes on reading its own copy, and stays ready for clients.
+    func checkEvenlySlowDisks() async throws {
+        try await startWithColdCaches()
+        let all = Array(cluster.nodes.indices)
+        var wrong: [String] = []
+        for node in cluster.nodes { setDiskLatency(of: node, to: .milliseconds(80)) }
+        _ = await client.load([.readAtOne, .scan], through: all, perSecond: 30, seconds: AvailabilityRun.graceSeconds)
+        async let scans: [TimedRequest] = client.load([.scan], through: all, perSecond: 30, seconds: 6)
+        for _ in 0..<10 {
+            await cluster.clients.pause(for: .milliseconds(500))
+            for node in cluster.nodes where try await avoidsItself(node) {
+                wrong.append("\(node.machine.name) avoids its own disk.")
+            }
+        }
+        violations += AvailabilityChecker.failures(in: await scans)
+        async let conditions: [TimedRequest] = client.load([.conditionalWrite], through: all, perSecond: 30, seconds: 6)
+        await cluster.clients.pause(for: .seconds(AvailabilityRun.graceSeconds))
+        for node in cluster.nodes where try await avoidsItself(node) {
+            wrong.append("\(node.machine.name) avoids its own commit log.")
+        }
+        _ = await conditions
+        for node in cluster.nodes { setDiskLatency(of: node, to: .milliseconds(1_400)) }
+        async let writes: [TimedRequest] = client.load([.write], through: all, perSecond: 30, seconds: 14)
+        await cluster.clients.pause(for: .seconds(12))
+        for node in cluster.nodes {
+            if node.running?.services.condition.current[.disk] == nil {
+                wrong.append("\(node.machine.name) does not report its disk.")
+            }
+            do { try await node.command(.get, "/ready", from: cluster.clients) } catch { wrong.append("\(error)") }
+        }
+        _ = await writes
+        guard !wrong.isEmpty else { return }
+        violations.append(Violation(.nobodyIsShunned, subject: "cluster", reason: "all disks are slow", history: wrong))
+    }
+
+    func checkOwnDisk(_ node: Int) async throws {
+        try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
+        setDiskLatency(of: cluster.nodes[node], to: .milliseconds(300))
+        async let requests: [TimedRequest] = client.load(
+            [.conditionalWrite], through: [node], perSecond: 120, seconds: 8)
+        await cluster.clients.pause(for: .seconds(AvailabilityRun.graceSeconds + 2))
+        if try await !avoidsItself(cluster.nodes[node]) {
+            violations.append(
+                Violation(
+                    .sickIsNoWorseThanDead, subject: cluster.nodes[node].machine.name,
+                    reason: "it still reads its own copy", history: []))
+        }
+        violations += AvailabilityChecker.failures(in: await requests)
+    }
+
+    private func avoidsItself(_ node: SimulatedNode) async throws -> Bool {
+        let members: [NodeID] = cluster.nodes.compactMap { $0.running.map { NodeID($0.hostID) } }
+        return try await node.perform { running in
+            let local = NodeID(running.hostID)
+            return running.services.messages.service.health.isFarBehind(
+                local, peers: members.filter { $0 != local }, at: running.services.host.time.monotonicNanoseconds)
+        }
     }
 
     func compare(_ kind: SampleRequest, through others: [Int], _ node: Int, _ fault: Fault, rate: Int = 100) async {

@@ -23,8 +23,14 @@ package final class AvailabilityRun: @unchecked Sendable {
         case sickDiskInScans = "sick-disk-in-scans"
         /// Every sync of one disk ends, but too late for the writes that wait for it.
         case crawlingDisk = "crawling-disk"
+        /// All disks are equally slow, first for reads and then for syncs.
+        case allDisksSlow = "all-disks-slow"
         /// Clients only write to a table with a view, at a rate that would fill its backlog.
         case slowViewReplica = "slow-view-replica"
+        /// Clients delete partitions whose rows reach a view in several pages.
+        case viewDeletions = "view-deletions"
+        /// Clients send only conditional writes, through the node whose disk is slow.
+        case slowDiskInPaxos = "slow-disk-in-paxos"
         case healthy
         /// All links and disks become slow and uneven.
         case overloaded
@@ -66,11 +72,11 @@ package final class AvailabilityRun: @unchecked Sendable {
         switch situation {
         case .slowLink, .pauses, .packetLoss, .oneWayLink, .slowDisk, .hungDisk, .hungCoordinator, .slowLinkInScans:
             shape = ClusterShape(threeRacksOf: generator.pick([3, 4, 6]))
-        case .sickDiskInScans, .crawlingDisk:
+        case .sickDiskInScans, .crawlingDisk, .allDisksSlow:
             shape = ClusterShape(threeRacksOf: 3)
             settings["file_cache_size"] = "0MiB"
-        case .slowViewReplica: (shape, shardCount) = (ClusterShape(threeRacksOf: 6), 1)
-        case .healthy, .overloaded: shape = ClusterShape(threeRacksOf: 3)
+        case .slowViewReplica, .viewDeletions: (shape, shardCount) = (ClusterShape(threeRacksOf: 6), 1)
+        case .healthy, .overloaded, .slowDiskInPaxos: shape = ClusterShape(threeRacksOf: 3)
         case .slowRegion, .fullRegion, .hungRegion, .slowRelay, .cutRelay, .slowBesideRegion:
             shape = ClusterShape(twoDatacentersOf: 6, replicationFactor: 3, rackCount: 3)
             shardCount = min(shardCount, 2)
@@ -125,8 +131,13 @@ package final class AvailabilityRun: @unchecked Sendable {
             try await checkColdScans(
                 node, generator.pick([.hungDisk(node: node), .slowDisk(node: node, milliseconds: 300)]))
         case .crawlingDisk: try await checkCrawlingDisk(node, others)
+        case .allDisksSlow: try await checkEvenlySlowDisks()
         case .slowViewReplica:
             try await checkAlone(.viewWrite, node, .distance(nodes: [node], milliseconds: 1_400), rate: 2_500)
+        case .viewDeletions:
+            try await checkViewDeletions(
+                node, generator.pick([.hungDisk(node: node), .distance(nodes: [node], milliseconds: 250)]))
+        case .slowDiskInPaxos: try await checkOwnDisk(node)
         case .healthy, .overloaded: try await checkExtraReads()
         case .slowRegion, .fullRegion, .hungRegion: try await checkLocalThroughput()
         case .slowRelay, .cutRelay: try await checkRelays()

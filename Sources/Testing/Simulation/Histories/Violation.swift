@@ -44,6 +44,7 @@ package enum Rule: String, Sendable, CaseIterable {
     case sickIsNoWorseThanDead = "a sick node at most doubles the p99 latency that a dead one causes"
     case recoveredReplicaIsUsed = "a replica that has recovered gets its share of the reads"
     case sparesAddLittleLoad = "at most 3% extra replica reads are sent while no replica is behind the others"
+    case nobodyIsShunned = "no node is avoided while all are equally slow"
     case hungDiskIsReported = "a node whose disk hangs says so, and no second replica may stop"
     case localWritesKeepTheirPace = "LOCAL_QUORUM keeps 90% of its throughput whatever the other region does"
     case replicasAgree = "replicas agree once the faults have healed"

@@ -87,7 +87,7 @@ import Testing
         }
     }
 
-    @Test func aReplicaThatTheForwarderDoesNotReachIsCountedAlone() throws {
+    @Test func aReplicaThatTheForwarderDoesNotReachIsWrittenDirectly() throws {
         try ForwardingTests.world(3).run { test in
             let node = try #require(test.nodes[0])
             for number in 0..<3 { try await node.write("k\(number)", "w", at: test.time, .all) }
@@ -97,6 +97,10 @@ import Testing
                     try await node.write("k\(number)", "x", at: test.time, .localQuorum, timeoutMilliseconds: 500)
                 }
             }
+            for number in 0..<3 {
+                try await node.write("k\(number)", "z", at: test.time, .all, timeoutMilliseconds: 500)
+            }
+            test.world.network.split([test.machines[5]], from: [test.machines[0]])
             var received: [Int] = []
             for number in 0..<3 {
                 do {
@@ -105,8 +109,8 @@ import Testing
                     received.append(count)
                 }
             }
-            // By turns the forwarder reaches one of two others, or none.
-            #expect(received.sorted() == [4, 5, 5])
+            // Only the replica that nobody reaches is missing, whichever was the forwarder.
+            #expect(received == [5, 5, 5])
             test.world.network.healAll()
             await test.pause(.seconds(20))
             for number in 0..<3 {

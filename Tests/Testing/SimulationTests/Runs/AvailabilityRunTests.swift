@@ -9,16 +9,16 @@ import Testing
         long: [
             .pauses, .packetLoss, .oneWayLink, .slowDisk, .hungDisk, .healthy, .slowRegion, .hungRegion, .slowRelay,
             .slowLinkInScans, .slowViewReplica, .cutRelay, .slowBesideRegion, .sickDiskInScans, .crawlingDisk,
-            .rackInJoin, .rackInMove, .rackInReplacement,
+            .allDisksSlow, .viewDeletions, .slowDiskInPaxos, .rackInJoin, .rackInMove, .rackInReplacement,
         ])
 
     @Test(arguments: situations) func answersComeWithinTheirBudgets(situation: AvailabilityRun.Situation) throws {
         let report = try AvailabilityRun(seed: 1, situation: situation).report()
         #expect(report.hasPassed, "\(report.text)")
-        #expect(report.operationCount > 1_000)
+        #expect(report.operationCount > (situation == .viewDeletions ? 250 : 1_000))
     }
 
-    /// This seed draws 16 shards, each of which may send a burst of spares.
+    /// This seed sent 3.5% extra requests when each shard had a burst of its own.
     @Test func manyShardsDoNotMultiplyTheBurstOfSpares() throws {
         let report = try AvailabilityRun(seed: 3012, situation: .overloaded).report()
         #expect(report.hasPassed, "\(report.text)")

@@ -37,6 +37,8 @@ package struct HealthEstimate: Sendable {
 
     private var reads = Peak()
     private var writes = Peak()
+    private var disk = Peak()
+    private var probedAt: UInt64 = 0
     private var answeredAt: UInt64?
     private var silentUntil: UInt64 = 0
     /// When the read estimate last got a sample, or a probe was sent to get one.
@@ -52,6 +54,7 @@ package struct HealthEstimate: Sendable {
             sampledAt = now
         }
         if let mean = times.writes.nanoseconds { writes.add(mean, at: now) }
+        if let mean = times.disk.nanoseconds { disk.add(mean, at: now) }
         if times.hasAnswer { (answeredAt, silentUntil) = (now, 0) }
         let isQuiet: Bool = answeredAt.map { now >= $0 + HealthEstimate.ceilingNanoseconds } ?? true
         if times.isUnreachable || times.hasMissingAnswer && isQuiet {
@@ -64,16 +67,22 @@ package struct HealthEstimate: Sendable {
         return PeerCondition(
             reads: reads.delay(at: now),
             writes: isStalled ? PeerCondition.Delay(ceiling, yardstick: ceiling) : writes.delay(at: now),
-            isSilent: now < silentUntil, isStalled: isStalled)
+            disk: disk.delay(at: now), isSilent: now < silentUntil, isStalled: isStalled)
     }
 
     /// Whether the node may be avoided and so gets no reads. Without probes, client requests would have to find out
     /// whether it is still slow.
     package func needsProbe(at now: UInt64) -> Bool {
         now >= sampledAt + HealthEstimate.probeIntervalNanoseconds
-            && (reads.delay(at: now).nanoseconds > PeerCondition.readSlackNanoseconds
+            && (max(reads.delay(at: now).nanoseconds, disk.delay(at: now).nanoseconds)
+                > PeerCondition.readSlackNanoseconds
                 || writes.delay(at: now).nanoseconds > HealthEstimate.ceilingNanoseconds / 2)
     }
 
-    package mutating func noteProbe(at now: UInt64) { sampledAt = now }
+    /// - Parameter forDisk: whether recent reads do not replace a probe, because they may have found their rows in a cache.
+    func allowsProbe(forDisk: Bool, at now: UInt64) -> Bool {
+        now >= (forDisk ? probedAt : sampledAt) + HealthEstimate.probeIntervalNanoseconds
+    }
+
+    package mutating func noteProbe(at now: UInt64) { (sampledAt, probedAt) = (now, now) }
 }

@@ -21,6 +21,7 @@ package struct PeerCondition: Sendable, Equatable {
     package struct Yardstick: Sendable {
         fileprivate var reads: UInt64 = .max
         fileprivate var writes: UInt64 = .max
+        fileprivate var disk: UInt64 = .max
 
         package init() {}
 
@@ -29,11 +30,14 @@ package struct PeerCondition: Sendable, Equatable {
             reads = min(
                 reads, condition.reads.yardstick == .max ? condition.writes.yardstick : condition.reads.yardstick)
             writes = min(writes, condition.writes.yardstick)
+            disk = min(disk, condition.disk.yardstick)
         }
     }
 
     package var reads = Delay()
     package var writes = Delay()
+    /// How long the node says that a read of its disk takes. It is compared only with what others say.
+    package var disk = Delay()
     /// Whether the node has answered nothing for a second, or cannot be reached.
     package var isSilent = false
     /// Whether the node says that its disk hangs.
@@ -51,7 +55,14 @@ package struct PeerCondition: Sendable, Equatable {
         if isSilent || isStalled { return HealthEstimate.ceilingNanoseconds }
         return max(
             reads.lag(behind: best.reads, slack: PeerCondition.readSlackNanoseconds),
-            writes.lag(behind: best.writes, slack: PeerCondition.writeSlackNanoseconds))
+            disk.lag(behind: best.disk, slack: PeerCondition.readSlackNanoseconds), writeLag(behind: best))
+    }
+
+    /// Like `lag`, for a request that only writes.
+    package func writeLag(behind best: Yardstick) -> UInt64 {
+        isSilent || isStalled
+            ? HealthEstimate.ceilingNanoseconds
+            : writes.lag(behind: best.writes, slack: PeerCondition.writeSlackNanoseconds)
     }
 }
 

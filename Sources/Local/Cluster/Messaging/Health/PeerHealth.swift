@@ -47,7 +47,8 @@ package final class PeerHealth: Sendable {
                 : 2 * known[(known.count - 1) / 2] + PeerCondition.farBehindNanoseconds
             return own[keyPath: delay].nanoseconds > limit
         }
-        return own.isStalled ? all.contains { !$0.isStalled } : isFarBehind(\.reads) || isFarBehind(\.writes)
+        return own.isStalled
+            ? all.contains { !$0.isStalled } : [\.reads, \.writes, \.disk].contains(where: isFarBehind)
     }
 
     /// Returns the peer whose probe is most overdue, if one may be sent now.
@@ -67,11 +68,9 @@ package final class PeerHealth: Sendable {
     }
 
     /// Returns whether to probe a node whose estimate may be out of date. Only one caller gets true in each interval.
-    func takeProbe(of node: NodeID, at now: UInt64) -> Bool {
+    func takeProbe(of node: NodeID, forDisk: Bool, at now: UInt64) -> Bool {
         state.withLock { state in
-            guard now >= (state.estimates[node]?.sampledAt ?? 0) + HealthEstimate.probeIntervalNanoseconds else {
-                return false
-            }
+            guard state.estimates[node]?.allowsProbe(forDisk: forDisk, at: now) ?? true else { return false }
             state.estimates[node, default: HealthEstimate()].noteProbe(at: now)
             return true
         }

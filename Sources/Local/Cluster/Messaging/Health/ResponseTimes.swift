@@ -32,20 +32,17 @@ package struct ResponseTimes: Sendable {
         private var count: UInt64 = 0
         private var total: UInt64 = 0
 
-        var nanoseconds: UInt64? { count == 0 ? nil : min(total / count, HealthEstimate.ceilingNanoseconds) }
+        var nanoseconds: UInt64? { count == 0 ? nil : total / count }
 
         fileprivate mutating func add(_ nanoseconds: UInt64) {
             count &+= 1
-            extend(by: nanoseconds)
-        }
-
-        fileprivate mutating func extend(by nanoseconds: UInt64) {
             total &+= min(nanoseconds, HealthEstimate.ceilingNanoseconds)
         }
     }
 
     private(set) var reads = Mean()
     private(set) var writes = Mean()
+    private(set) var disk = Mean()
     private(set) var hasAnswer = false
     /// Whether a request has been without an answer for `HealthEstimate.ceilingNanoseconds`.
     private(set) var hasMissingAnswer = false
@@ -53,7 +50,7 @@ package struct ResponseTimes: Sendable {
 
     package init() {}
 
-    var isEmpty: Bool { !hasAnswer && reads.nanoseconds == nil && writes.nanoseconds == nil }
+    var isEmpty: Bool { !hasAnswer && reads.nanoseconds == nil && writes.nanoseconds == nil && disk.nanoseconds == nil }
 
     @inline(__always)
     package mutating func addAnswer(_ kind: RequestClass, after nanoseconds: UInt64) {
@@ -68,8 +65,8 @@ package struct ResponseTimes: Sendable {
         add(kind, nanoseconds)
     }
 
-    /// Adds the time that the peer's disk takes for a read to the probe that it has just answered.
-    mutating func addDiskWait(_ nanoseconds: UInt64) { reads.extend(by: nanoseconds) }
+    /// Records how long the node says that its disk takes for a read.
+    package mutating func addDiskWait(_ nanoseconds: UInt64) { disk.add(nanoseconds) }
 
     package mutating func addFailedConnection() {
         isUnreachable = true

@@ -67,12 +67,12 @@ extension ShardMessages {
     }
 
     /// Records how long this node has waited for its own disk.
-    package func noteLocalStall(_ kind: RequestClass, for nanoseconds: UInt64) {
+    package func noteLocalWait(_ kind: RequestClass, for nanoseconds: UInt64) {
         #if PLANTS
         if InjectedBug.isEnabled(.overlookHungDisk) { return }
         #endif
         var times = ResponseTimes()
-        times.addWait(kind, for: nanoseconds)
+        if kind == .read { times.addDiskWait(nanoseconds) } else { times.addWait(kind, for: nanoseconds) }
         health.add([(context.identity.node, times)], at: context.host.time.monotonicNanoseconds)
     }
 
@@ -130,12 +130,14 @@ extension ShardMessages {
     }
 
     /// Probes a node unless it has recent samples. An untimed request that is late says nothing about its peer otherwise.
-    package func examine(_ node: NodeID) {
+    ///
+    /// - Parameter forDisk: whether only a recent probe counts, because the request may have waited for the disk.
+    package func examine(_ node: NodeID, forDisk: Bool = false) {
         guard node != context.identity.node, knows(node), case let link = link(to: node, lane: .data),
             now >= link.nextProbeNanoseconds
         else { return }
-        link.nextProbeNanoseconds = now &+ HealthEstimate.probeIntervalNanoseconds
-        if health.takeProbe(of: node, at: now) { probe(link) }
+        link.nextProbeNanoseconds = now &+ HealthSampling.intervalNanoseconds
+        if health.takeProbe(of: node, forDisk: forDisk, at: now) { probe(link) }
     }
 
     private func probe() {
@@ -149,11 +151,11 @@ extension ShardMessages {
         if outcome == .ready { link.end() }
     }
 
-    /// Answers with this node's own read estimate in nanoseconds (u32) if that is high, because a probe reads no disk.
+    /// Answers with the time of this node's disk reads in nanoseconds (u32), or 0 if that is too short to matter.
     func answerProbe(_ address: ReplyAddress) {
-        let own: UInt64 = condition(of: context.identity.node).reads.nanoseconds
+        let own: UInt64 = condition(of: context.identity.node).disk.nanoseconds
         var body = ByteWriter(capacity: 4)
-        if own >= PeerCondition.farBehindNanoseconds / 2 { body.write(UInt32(clamping: own)) }
+        body.write(own < PeerCondition.farBehindNanoseconds / 2 ? 0 : UInt32(clamping: own))
         reply(address, body.span)
     }
 
