@@ -11,7 +11,6 @@ struct CompactionSpace {
         case yielded
     }
 
-    /// A compaction of this size takes no turn.
     private static let smallByteCount: Int = 1 << 20
 
     let table: TableStore
@@ -58,7 +57,7 @@ struct CompactionSpace {
         pieceByteLimit = balance.pieceByteLimit
         let whole: IncrementalCompaction = try await allowingForGarbage(compaction(of: inputs), at: balance)
         balance = try await shard.balance(needing: whole.neededByteCount, of: \.rewriteLimit)
-        if whole.neededByteCount <= Self.smallByteCount, copies.lastingByteCount == 0 {
+        if whole.neededByteCount <= unreservedLimit(balance), copies.lastingByteCount == 0 {
             return .merge(try await choose(from: whole, at: balance))
         }
         // What would not fit even after the running rewrites must not hold up the queue.
@@ -71,6 +70,11 @@ struct CompactionSpace {
         balance = try await shard.balance(needing: hoped.neededByteCount, of: \.rewriteLimit)
         if hoped.neededByteCount <= balance.rewriteLimit { return split == nil ? .merge(hoped) : .split(hoped) }
         return .merge(try await choose(from: whole, at: balance))
+    }
+
+    /// A compaction of this size takes no turn. Several can run on each shard, and together they must leave most of the floor.
+    private func unreservedLimit(_ balance: DiskBalance) -> Int {
+        min(Self.smallByteCount, balance.floorByteCount / (16 * shard.slices.count))
     }
 
     private func limit(_ balance: DiskBalance) -> Int {
