@@ -30,7 +30,9 @@ package final class MetadataLag: Sendable {
         var resumingUntilNanoseconds: UInt64 = 0
     }
 
+    /// The epoch whose roles and permissions are in force.
     private let learned: @Sendable () -> UInt64
+    private let additive: AdditiveEdits
     private let applied: AppliedEpoch
     private let time: any TimeSource
     private let fences: [ShardFence]
@@ -50,14 +52,23 @@ package final class MetadataLag: Sendable {
     package static let heartbeat: Duration = .milliseconds(200)
     private static let pollInterval: Duration = .milliseconds(50)
 
-    /// - Parameter learned: the epoch whose roles and permissions are in force.
-    init(
-        learned: @escaping @Sendable () -> UInt64, applied: AppliedEpoch, time: any TimeSource, fences: [ShardFence]
-    ) {
-        self.learned = learned
-        self.applied = applied
-        self.time = time
+    init(_ services: NodeCoordination.Services, fences: [ShardFence]) {
+        self.learned = services.messages.epochReader
+        self.additive = services.additive
+        self.applied = services.applied
+        self.time = services.host.time
         self.fences = fences
+    }
+
+    /// Edits that only add to the schema count as learned before they are stored.
+    private var compatibleEpoch: UInt64 { additive.lastCompatibleEpoch(with: learned()) }
+
+    /// Whether the node has been slow to apply an epoch that others have, so that its schema may lack what a client names.
+    package var isBehind: Bool {
+        let (status, peerEpoch): (LagStatus, UInt64) = (evaluateStatus(), state.withLock { $0.peerEpoch })
+        guard peerEpoch > applied.epoch else { return false }
+        if case .stale = status { return true }
+        return status == .current && peerEpoch <= compatibleEpoch
     }
 
     /// Records an epoch observed from another member.
@@ -65,9 +76,13 @@ package final class MetadataLag: Sendable {
         #if PLANTS
         if InjectedBug.isEnabled(.acknowledgeWhenStale) { return }
         #endif
-        let (localEpoch, now): (UInt64, UInt64) = (learned(), time.monotonicNanoseconds)
-        guard epoch > localEpoch else { return }
+        guard epoch > learned() else { return }
+        let (localEpoch, now): (UInt64, UInt64) = (compatibleEpoch, time.monotonicNanoseconds)
         state.withLock { state in
+            guard epoch > localEpoch else {
+                state.peerEpoch = max(state.peerEpoch, epoch)
+                return
+            }
             if state.peerEpoch <= localEpoch
                 || now > state.peerEpochSeenAtNanoseconds &+ MetadataLag.evidenceNanoseconds
             {
@@ -138,7 +153,8 @@ package final class MetadataLag: Sendable {
         let (appliedEpoch, failure): (UInt64, String?) = (applied.epoch, applied.failure)
         return state.withLock { state in
             let lagStatus: LagStatus = MetadataLag.evaluateStatus(
-                &state, learned: learned(), applied: appliedEpoch, failure: failure, now: time.monotonicNanoseconds)
+                &state, learned: compatibleEpoch, applied: appliedEpoch, failure: failure,
+                now: time.monotonicNanoseconds)
             for fence in fences {
                 fence.isStale.store(lagStatus != .current, ordering: .relaxed)
                 fence.awakeUntilNanoseconds.store(state.awakeUntilNanoseconds, ordering: .releasing)

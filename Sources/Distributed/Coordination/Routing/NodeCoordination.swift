@@ -59,6 +59,7 @@ package final class NodeCoordination: Sendable {
         package var stages: WriteStages
         /// The cluster metadata epoch that this node has applied.
         package var applied: AppliedEpoch
+        package var additive: AdditiveEdits
         /// This node's generation, which is greater than at any earlier start.
         package var generation: Int32
 
@@ -66,7 +67,7 @@ package final class NodeCoordination: Sendable {
             host: Host, local: NodeID, liveness: Liveness, messages: MessageService, clock: HybridClock,
             hints: HintStore, truncations: TruncationTimes, batches: BatchTable, missed: MissedWrites?,
             repairWatermark: @escaping ReplicaShard.RepairWatermark, stages: WriteStages,
-            applied: AppliedEpoch = AppliedEpoch(), generation: Int32 = 0
+            applied: AppliedEpoch = AppliedEpoch(), additive: AdditiveEdits = AdditiveEdits(), generation: Int32 = 0
         ) {
             self.host = host
             self.local = local
@@ -80,6 +81,7 @@ package final class NodeCoordination: Sendable {
             self.repairWatermark = repairWatermark
             self.stages = stages
             self.applied = applied
+            self.additive = additive
             self.generation = generation
         }
 
@@ -146,9 +148,7 @@ package final class NodeCoordination: Sendable {
             options: batchOptions,
             tables: { tables.find($0) }, truncatedAt: { truncations.time(of: $0) })
         (self.services, self.replica, self.tables, self.batchLog) = (services, replica, tables, log)
-        let lag: MetadataLag = MetadataLag(
-            learned: services.messages.epochReader, applied: services.applied, time: host.time,
-            fences: replicas.map(\.admission.fence))
+        let lag: MetadataLag = MetadataLag(services, fences: replicas.map(\.admission.fence))
         self.lag = lag
         self.truncation = TruncationCoordinator(
             local: services.local, engine: engine, times: truncations, clock: services.clock,

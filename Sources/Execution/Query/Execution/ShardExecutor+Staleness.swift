@@ -1,4 +1,4 @@
-import CQL
+package import CQL
 package import Coordination
 import Environment
 
@@ -22,6 +22,18 @@ extension ShardExecutor {
         case .use: return
         case .select(let plan) where plan.table.isComputed && plan.table.keyspace == "system": return
         default: throw ShardExecutor.staleMetadataError(staleness)
+        }
+    }
+
+    /// Replaces an error that may only mean that this node lacks a new table, column or grant. Drivers retry none of them.
+    package func replacingIfBehind(_ failure: CQLError) -> CQLError {
+        switch failure {
+        case .invalid, .unauthorized, .unprepared:
+            guard group.coordination.lag.isBehind else { return failure }
+            return .overloaded(
+                message: "The request was refused, because this node has not applied the latest cluster metadata yet. "
+                    + "Use another node. With the older metadata, the error is: \(failure.message)")
+        default: return failure
         }
     }
 

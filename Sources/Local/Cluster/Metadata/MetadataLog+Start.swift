@@ -238,12 +238,6 @@ extension MetadataLog {
         }
     }
 
-    /// Signals that the catch-up has finished.
-    private actor CatchUpSignal {
-        private(set) var isFinished = false
-        func finish() { isFinished = true }
-    }
-
     /// Sleeps before a retry. Returns false if the node is stopping.
     private func sleepBeforeRetry() async -> Bool {
         do { try await host.time.sleep(for: settings.maximumBackoff) } catch { return false }
@@ -289,4 +283,10 @@ extension SocketAddress {
         if left.host != right.host { return left.host.lexicographicallyPrecedes(right.host) }
         return left.port < right.port
     }
+}
+
+/// Signals that the catch-up after a restart has finished.
+private actor CatchUpSignal {
+    private(set) var isFinished = false
+    func finish() { isFinished = true }
 }

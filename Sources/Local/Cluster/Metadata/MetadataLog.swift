@@ -100,6 +100,7 @@ package actor MetadataLog {
     private(set) var identity: Identity
     let settings: Settings
     let store: MetadataStore
+    package nonisolated let additive: AdditiveEdits = AdditiveEdits()
     private nonisolated let published: Mutex<ClusterMetadata?> = Mutex(nil)
     /// While a background fetch is in progress, the time before which no other one starts. Otherwise 0.
     private nonisolated let nextFetchNanoseconds = Atomic<UInt64>(0)
@@ -233,6 +234,7 @@ package actor MetadataLog {
 
     /// Applies a decided edit if it is the next one.
     func learn(_ edit: MetadataEdit) async throws {
+        if let metadata { additive.note(edit, stored: metadata) }
         await lock(.write)
         defer { unlock(.write) }
         guard let before = metadata, edit.epoch == before.epoch + 1 else { return }
@@ -243,7 +245,10 @@ package actor MetadataLog {
     func advance(_ edit: MetadataEdit, from before: ClusterMetadata) async throws {
         let after: ClusterMetadata = try before.applying(edit)
         try checkFormats(of: after)
-        try await store.save(edit)
+        do throws(MetadataError) { try await store.save(edit) } catch {
+            additive.noteStoreFailure()
+            throw error
+        }
         savedEditCount += 1
         sizeLimit.note(decided: edit)
         recentEdits.append(edit)
@@ -314,6 +319,7 @@ package actor MetadataLog {
             inBackground("metadata-entry") { log in await log.updateOwnEntry() }
         }
         metadata = value
+        additive.noteStored(value.epoch)
         acceptor.decided(value.epoch)
         published.withLock { $0 = value }
         undelivered.append(value)
@@ -363,6 +369,8 @@ package actor MetadataLog {
                 case .nothing: return false
                 case .snapshot(let snapshot): try await adopt(snapshot)
                 case .edits(let edits, let epoch):
+                    // The first of them may wait for a disk that hangs.
+                    if let metadata { for edit in edits { additive.note(edit, stored: metadata) } }
                     for edit in edits { try await learn(edit) }
                     if metadata?.epoch ?? 0 >= epoch { return true }
                 }

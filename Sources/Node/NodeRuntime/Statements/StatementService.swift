@@ -143,7 +143,7 @@ package final class StatementService: @unchecked Sendable {
         run.endTrace(failure)
         await audit?.note(request, failure, role: client.login?.principal.role, keyspace: client.keyspace)
         ended(request, rowCount: run.rowCount)
-        return failure
+        return failure.map(executor.replacingIfBehind)
     }
 
     /// Makes the reads that are waiting for change feed entries respond now.
@@ -168,7 +168,8 @@ package final class StatementService: @unchecked Sendable {
     /// Starts recording slow requests. A threshold of 0 disables it.
     package func recordSlowRequests(_ requests: SlowRequests, from threshold: Duration) {
         slowRequests = requests
-        sampler = threshold > .zero ? sampler ?? WaitSampler(executor.coordination, addresses, requests) : nil
+        // The node's estimate of its own disk needs the sampler too.
+        sampler = sampler ?? WaitSampler(executor.coordination, addresses, requests)
         slowNanoseconds = threshold > .zero ? UInt64(clamping: Int64(threshold / .nanoseconds(1))) : .max
     }
 

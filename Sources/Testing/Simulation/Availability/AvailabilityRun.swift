@@ -76,7 +76,10 @@ package final class AvailabilityRun: @unchecked Sendable {
             shape = ClusterShape(threeRacksOf: 3)
             settings["file_cache_size"] = "0MiB"
         case .slowViewReplica, .viewDeletions: (shape, shardCount) = (ClusterShape(threeRacksOf: 6), 1)
-        case .healthy, .overloaded, .slowDiskInPaxos: shape = ClusterShape(threeRacksOf: 3)
+        case .healthy, .overloaded: shape = ClusterShape(threeRacksOf: 3)
+        case .slowDiskInPaxos:
+            shape = ClusterShape(threeRacksOf: 3)
+            settings["slow_query_log_timeout"] = "0ms"
         case .slowRegion, .fullRegion, .hungRegion, .slowRelay, .cutRelay, .slowBesideRegion:
             shape = ClusterShape(twoDatacentersOf: 6, replicationFactor: 3, rackCount: 3)
             shardCount = min(shardCount, 2)

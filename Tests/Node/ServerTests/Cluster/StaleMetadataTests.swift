@@ -155,6 +155,41 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        "ALTER TABLE k.t DROP v", "ALTER TABLE k.t WITH default_time_to_live = 5", "REVOKE MODIFY ON k.t FROM ann",
+    ])
+    func aNodeWithAHungDiskCoordinatesUntilAnEditTakesSomethingAway(last: String) throws {
+        try AccessFixture.started(nodeCount: 3, AccessFixture.createRole("ann"), "GRANT MODIFY ON k.t TO ann").run {
+            cluster in
+            let (root, sick) = (try await cluster.logIn("cassandra"), try await cluster.logIn("cassandra", at: 1))
+            @Sendable func code(_ text: String) async throws -> Int? {
+                let options = QueryOptions(consistency: .quorum)
+                return try await AccessFixture.refusal { try await sick.query(text, options: options) }.map {
+                    Int($0.code)
+                }
+            }
+            let old = "INSERT INTO k.t (id, v) VALUES (1, 'x')"
+            let new = ["INSERT INTO k.u (id) VALUES (1)", "INSERT INTO k.t (id, added) VALUES (1, 1)"]
+            cluster.nodes[1].machine.disk.faults.isHung = true
+            for text in [
+                "CREATE TABLE k.u (id int PRIMARY KEY)", "ALTER TABLE k.t ADD added int", "CREATE INDEX ON k.t (added)",
+                "CREATE TYPE k.point (x int)", "GRANT SELECT ON k.t TO ann",
+            ] {
+                _ = try await root.query(text)
+                try await cluster.letTimePass(.seconds(15))
+                #expect(try await code(old) == nil, "\(text)")
+            }
+            for text in new { #expect(try await code(text) == 0x1001) }
+            _ = try await root.query(last)
+            try await cluster.letTimePass(.seconds(5))
+            #expect(try await code(old) == 0x1001)
+            cluster.nodes[1].machine.disk.faults.isHung = false
+            try await cluster.waitUntilMembersAgree()
+            for text in new { #expect(try await code(text) == nil) }
+            #expect(try await code("SELECT * FROM k.missing") == 0x2200)
+        }
+    }
+
     @Test func aNodeThatCannotStoreARevokeAuthorizesNothing() throws {
         let cluster = try AccessFixture.started(
             nodeCount: 3, AccessFixture.createRole("ann"), "GRANT SELECT ON k.t TO ann")
