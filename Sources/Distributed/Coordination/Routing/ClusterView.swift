@@ -42,8 +42,10 @@ public final class ClusterView: @unchecked Sendable {
         ReplicaRanking(candidates, of: plan, self)
     }
 
-    /// Returns the live peers among some replicas that are far behind the others in writing.
-    package func slowWriters(of plan: ReplicaPlan) -> UInt64 { ranking(plan.alive(liveness), of: plan).slowWriters }
+    /// Returns the live peers among some replicas that have any lag in writing, or only those that are far behind.
+    package func slowWriters(of plan: ReplicaPlan, onlyFarBehind: Bool = false) -> UInt64 {
+        ranking(plan.alive(liveness), of: plan).slowWriters(by: onlyFarBehind ? PeerCondition.farBehindNanoseconds : 1)
+    }
 
     /// Returns some positions without those that are far behind, if the rest can meet a requirement.
     package func withoutLaggards(_ positions: UInt64, of plan: ReplicaPlan, under rule: ConsistencyRequirement)

@@ -46,12 +46,12 @@ struct ReplicaRanking {
     /// The candidates that are not worth waiting for if another can answer instead.
     var farBehind: UInt64 { positions { lag($0) >= PeerCondition.farBehindNanoseconds } }
 
-    /// The peers among the candidates that are far behind in writing.
-    var slowWriters: UInt64 {
+    /// Returns the peers among the candidates whose lag in writing is at least `nanoseconds`.
+    func slowWriters(by nanoseconds: UInt64) -> UInt64 {
         positions {
             $0 != plan.localPosition
                 && plan.link(at: $0, of: view.messages).condition.writeLag(
-                    behind: plan.set.isLocal[$0] ? best : bestRemote) >= PeerCondition.farBehindNanoseconds
+                    behind: plan.set.isLocal[$0] ? best : bestRemote) >= nanoseconds
         }
     }
 

@@ -12,7 +12,7 @@ struct ViewSender: Sendable {
 
     enum Recipients: Sendable {
         case partners, backups, all
-        /// The partners, but the other view replicas of this datacenter instead of those that are far behind.
+        /// The partners, but the other view replicas of this datacenter instead of those that lag.
         case substitutes
         /// All, with substitutes. Those that are far behind get a hint, so that a sequence of batches keeps its pace.
         case prompt
@@ -54,8 +54,8 @@ struct ViewSender: Sendable {
         return (plan, targets ?? ViewPairing.Targets(partners: plan.allPositions))
     }
 
-    /// Returns the recipients of a batch that its write waits for. If it waited for backups or for a partner that is far
-    /// behind, one slow view replica would delay a whole quorum.
+    /// Returns the recipients of a batch that its write waits for. If it waited for backups or for a partner that
+    /// lags, one slow view replica would delay a whole quorum.
     func awaitedRecipients(of batch: ViewBatch, on shard: ShardCoordination) -> Recipients {
         var awaited: Recipients = .all
         for mutation in batch.mutations {
@@ -77,7 +77,7 @@ struct ViewSender: Sendable {
         case .backups: return (targets.backups, 0)
         case .all: return (all, 0)
         case .substitutes, .prompt:
-            let behind: UInt64 = shard.view.slowWriters(of: plan)
+            let behind: UInt64 = shard.view.slowWriters(of: plan, onlyFarBehind: recipients == .prompt)
             var sent: UInt64 = recipients == .prompt ? all : targets.partners
             if targets.partners & behind != 0 {
                 for index in plan.set.natural.indices where plan.set.isLocal[index] { sent |= 1 << UInt64(index) }

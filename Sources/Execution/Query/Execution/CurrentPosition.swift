@@ -25,7 +25,7 @@ package final class CurrentPosition {
             graceSeconds: graceSeconds)
         self.regulars = RowSlots(
             columns: table.regulars, slotByID: table.regularSlots, keepsWritten: table.keepsWrittenKeys,
-            graceSeconds: graceSeconds, visibility: table.views.visibility)
+            graceSeconds: graceSeconds, isView: table.views.isView, visibility: table.views.visibility)
     }
 
     package func enterPartition(

@@ -51,6 +51,7 @@ struct DefinitionRun {
     private func run(_ name: StaticString, _ change: @escaping @Sendable (Deadline) async throws -> QueryResult)
         async throws -> QueryResult
     {
+        try executor.rejectDefinitionIfStalled()
         let limit: Duration = responseDeadline.remaining(executor.time)
         let result: QueryResult? = try await executor.host.within(limit, on: executor.loop, name) {
             [proposalDeadline] in

@@ -37,6 +37,8 @@ public final class RowSlots {
     private let graceSeconds: Int64
     private let columns: [CompiledColumn]
     private let slotByID: [Int]
+    /// The IDs of columns that may have been added since this node last applied the schema. Their cells keep a row alive.
+    private let newerIDs: Range<Int>
     private var row = UnsafeRawBufferPointer(start: nil, count: 0)
     // The multi-cell column that is being assembled.
     private var openSlot = -1
@@ -55,11 +57,12 @@ public final class RowSlots {
 
     init(
         columns: [CompiledColumn], slotByID: [Int], keepsWritten: Bool = false, graceSeconds: Int64 = .max,
-        visibility: ViewVisibility? = nil
+        isView: Bool = false, visibility: ViewVisibility? = nil
     ) {
         self.graceSeconds = graceSeconds
         self.columns = columns
         self.slotByID = slotByID
+        self.newerIDs = isView ? 0..<0 : slotByID.count..<Int(HiddenColumn.writtenValues)
         self.values = Array(repeating: .none, count: columns.count)
         self.keepsWritten = keepsWritten
         self.unorderedSlots = columns.indices.filter { columns[$0].mayBeUnordered }
@@ -92,7 +95,10 @@ public final class RowSlots {
                 tombstones.add(deadCell: cell)
                 continue
             }
-            guard Int(cell.column) < slotByID.count else { continue }
+            guard Int(cell.column) < slotByID.count else {
+                if newerIDs.contains(Int(cell.column)) { isLive = true }
+                continue
+            }
             let slot: Int = slotByID[Int(cell.column)]
             guard slot >= 0 else { continue }
             if hasReaddedColumns, cell.timestamp <= columns[slot].droppedAt { continue }
@@ -143,7 +149,8 @@ public final class RowSlots {
                     }
                     guard end &- valueOffset >= length else { return }
                     let column = Int(header >> 16)
-                    if column < slotByID.count, slotByID[column] >= 0 {
+                    guard column < slotByID.count else { return }
+                    if slotByID[column] >= 0 {
                         hasLiveCell = true
                         values[slotByID[column]] = SlotValue(
                             offset: valueOffset, byteCount: length, isAssembled: false, timestamp: timestamp,

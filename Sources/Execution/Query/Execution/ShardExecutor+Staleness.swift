@@ -25,10 +25,18 @@ extension ShardExecutor {
         }
     }
 
-    /// Replaces an error that may only mean that this node lacks a new table, column or grant. Drivers retry none of them.
+    /// Rejects a change of the metadata that would wait for this node's disk, and then have an unknown outcome.
+    func rejectDefinitionIfStalled() throws(CQLError) {
+        guard coordination.view.localHealth == .stalled else { return }
+        throw .overloaded(
+            message: "The request was refused, because this node's disk does not respond. Use another node.")
+    }
+
+    /// Replaces an error that may only mean that this node lacks a new table, column or grant. Drivers would not
+    /// try another node. A feed read times out while it waits for the schema.
     package func replacingIfBehind(_ failure: CQLError) -> CQLError {
         switch failure {
-        case .invalid, .unauthorized, .unprepared:
+        case .invalid, .unauthorized, .unprepared, .readTimeout:
             guard group.coordination.lag.isBehind else { return failure }
             return .overloaded(
                 message: "The request was refused, because this node has not applied the latest cluster metadata yet. "

@@ -1,10 +1,11 @@
 import DataModel
 import Synchronization
 
-/// The latest consecutive decided edits that only add keyspaces, tables, columns, indexes, types, functions or grants.
+/// The latest consecutive decided edits that only add keyspaces, tables, views, types or grants.
 ///
 /// A request that was valid before such an edit means the same after it. A node whose disk is too slow to store or apply
-/// them can therefore go on coordinating (docs/decisions/peer-health.md).
+/// them can therefore go on coordinating (docs/decisions/peer-health.md). New columns, indexes and function overloads are not
+/// such edits, because they change what a statement means.
 package final class AdditiveEdits: Sendable {
     private struct State {
         var epochs: ClosedRange<UInt64>?
@@ -13,7 +14,7 @@ package final class AdditiveEdits: Sendable {
         var hasStoreFailed: Bool = false
     }
 
-    private static let kinds: Set<Substring> = ["schema", "lineage", "keyspace", "table", "type", "function", "grant"]
+    private static let kinds: Set<Substring> = ["schema", "lineage", "keyspace", "table", "type", "grant"]
 
     private let state: Mutex<State> = Mutex(State())
 
@@ -60,33 +61,14 @@ package final class AdditiveEdits: Sendable {
             let path: [Substring] = MetadataEntries.path(of: change.key)
             if path[0] == "grant" { return keepsGrants(from: before.access, to: after.access) }
             guard path.count > 1, let old = before.schema.keyspaces[String(path[1])] else { return true }
-            guard path.count == 3, let new = after.schema.keyspaces[old.name] else { return false }
-            let name = String(path[2])
-            switch path[0] {
-            case "table": return old.tables[name].map { keepsColumns(from: $0, to: new.tables[name]) } ?? true
-            case "type": return old.types[name] == nil
-            default: return old.functions.allSatisfy { new.functions[$0.key] == $0.value }
-            }
+            guard path.count == 3 else { return false }
+            return path[0] == "table" ? old.tables[String(path[2])] == nil : old.types[String(path[2])] == nil
         }
     }
 
     private static func keepsGrants(from old: AccessRules, to new: AccessRules) -> Bool {
         old.grants.allSatisfy { resource, grants in
             grants.allSatisfy { new.grants[resource]?[$0.key]?.isSuperset(of: $0.value) == true }
-        }
-    }
-
-    private static func keepsColumns(from old: TableDefinition, to new: TableDefinition?) -> Bool {
-        guard let new, new.id == old.id, new.options == old.options, new.droppedColumns == old.droppedColumns else {
-            return false
-        }
-        let columns: [String: ColumnDefinition] = Dictionary(new.columns.map { ($0.name, $0) }) { first, _ in first }
-        return old.columns.allSatisfy { column in
-            guard var kept = columns[column.name], column.indexes.allSatisfy(kept.indexes.contains) else {
-                return false
-            }
-            (kept.position, kept.indexes) = (column.position, column.indexes)
-            return kept == column
         }
     }
 }

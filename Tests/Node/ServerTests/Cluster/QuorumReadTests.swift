@@ -47,9 +47,10 @@ import Testing
                 }
             }
             try await read(other, 10)
-            try await read(quick, 10)
+            // All replicas are slow, so the budget allows only a short burst of spares.
+            try await read(quick, 2)
             #expect(try await QuorumReadTests.count("speculative_retries", of: "r", at: cluster.node) == 0)
-            #expect(try await QuorumReadTests.count("speculative_retries", of: "t", at: cluster.node) == before + 10)
+            #expect(try await QuorumReadTests.count("speculative_retries", of: "t", at: cluster.node) == before + 2)
         }
     }
 

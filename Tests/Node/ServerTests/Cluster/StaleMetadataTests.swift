@@ -156,9 +156,10 @@ import Testing
     }
 
     @Test(arguments: [
-        "ALTER TABLE k.t DROP v", "ALTER TABLE k.t WITH default_time_to_live = 5", "REVOKE MODIFY ON k.t FROM ann",
+        "ALTER TABLE k.t ADD added int", "CREATE INDEX ON k.t (v)", "DROP TYPE k.point",
+        "REVOKE MODIFY ON k.t FROM ann",
     ])
-    func aNodeWithAHungDiskCoordinatesUntilAnEditTakesSomethingAway(last: String) throws {
+    func aNodeWithAHungDiskCoordinatesUntilAnEditChangesWhatExists(last: String) throws {
         try AccessFixture.started(nodeCount: 3, AccessFixture.createRole("ann"), "GRANT MODIFY ON k.t TO ann").run {
             cluster in
             let (root, sick) = (try await cluster.logIn("cassandra"), try await cluster.logIn("cassandra", at: 1))
@@ -169,10 +170,12 @@ import Testing
                 }
             }
             let old = "INSERT INTO k.t (id, v) VALUES (1, 'x')"
-            let new = ["INSERT INTO k.u (id) VALUES (1)", "INSERT INTO k.t (id, added) VALUES (1, 1)"]
+            let new = ["INSERT INTO k.u (id) VALUES (1)", "SELECT * FROM l.u"]
             cluster.nodes[1].machine.disk.faults.isHung = true
             for text in [
-                "CREATE TABLE k.u (id int PRIMARY KEY)", "ALTER TABLE k.t ADD added int", "CREATE INDEX ON k.t (added)",
+                "CREATE TABLE k.u (id int PRIMARY KEY)",
+                "CREATE KEYSPACE l WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
+                "CREATE TABLE l.u (id int PRIMARY KEY)",
                 "CREATE TYPE k.point (x int)", "GRANT SELECT ON k.t TO ann",
             ] {
                 _ = try await root.query(text)
@@ -180,6 +183,7 @@ import Testing
                 #expect(try await code(old) == nil, "\(text)")
             }
             for text in new { #expect(try await code(text) == 0x1001) }
+            #expect(try await code("CREATE TABLE k.refused (id int PRIMARY KEY)") == 0x1001)
             _ = try await root.query(last)
             try await cluster.letTimePass(.seconds(5))
             #expect(try await code(old) == 0x1001)
@@ -187,6 +191,19 @@ import Testing
             try await cluster.waitUntilMembersAgree()
             for text in new { #expect(try await code(text) == nil) }
             #expect(try await code("SELECT * FROM k.missing") == 0x2200)
+        }
+    }
+
+    @Test(arguments: [("text", "'x'"), ("set<int>", "{1}")])
+    func aRowWithOnlyANewColumnExistsForANodeThatLacksTheColumn(type: String, value: String) throws {
+        try WriteFixture.started().run { cluster in
+            Self.failMetadata(of: cluster.nodes[1])
+            try await cluster.execute("ALTER TABLE k.t ADD added \(type)")
+            try await cluster.execute("UPDATE k.t SET added = \(value) WHERE id = 1 AND c = 1")
+            try await cluster.execute("UPDATE k.t SET added = null WHERE id = 1 AND c = 2")
+            for filter in ["", " WHERE id = 1", " WHERE id = 1 AND c = 1"] {
+                #expect(try await cluster.execute("SELECT c FROM k.t" + filter, at: 1) == ["1"], "\(filter)")
+            }
         }
     }
 
