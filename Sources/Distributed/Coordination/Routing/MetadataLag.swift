@@ -1,5 +1,6 @@
 import Cluster
 package import Environment
+package import Primitives
 import Synchronization
 
 /// Detects that this node's cluster metadata is older than another member's, and lets requests wait for it to catch up.
@@ -25,6 +26,8 @@ package final class MetadataLag: Sendable {
         /// The epoch that the node had learned when it last made progress or fell behind, and when that was.
         var learned: UInt64 = 0
         var sinceNanoseconds: UInt64 = 0
+        /// When `peerEpoch` last went beyond the edits whose changed tables are known.
+        var unknownSinceNanoseconds: UInt64 = 0
         /// When the next heartbeat becomes overdue, and when the resume period after a missed one ends.
         var awakeUntilNanoseconds: UInt64 = .max
         var resumingUntilNanoseconds: UInt64 = 0
@@ -78,6 +81,7 @@ package final class MetadataLag: Sendable {
         #endif
         guard epoch > learned() else { return }
         let (localEpoch, now): (UInt64, UInt64) = (compatibleEpoch, time.monotonicNanoseconds)
+        let appliedEpoch: UInt64 = applied.epoch
         state.withLock { state in
             guard epoch > localEpoch else {
                 state.peerEpoch = max(state.peerEpoch, epoch)
@@ -87,6 +91,9 @@ package final class MetadataLag: Sendable {
                 || now > state.peerEpochSeenAtNanoseconds &+ MetadataLag.evidenceNanoseconds
             {
                 (state.peerEpoch, state.learned, state.sinceNanoseconds) = (0, localEpoch, now)
+            }
+            if epoch > state.peerEpoch, additive.changedTables(after: appliedEpoch, through: state.peerEpoch) != nil {
+                state.unknownSinceNanoseconds = now
             }
             state.peerEpoch = max(state.peerEpoch, epoch)
             state.peerEpochSeenAtNanoseconds = now
@@ -152,7 +159,7 @@ package final class MetadataLag: Sendable {
     private func evaluateStatus() -> LagStatus {
         let (appliedEpoch, failure): (UInt64, String?) = (applied.epoch, applied.failure)
         return state.withLock { state in
-            let lagStatus: LagStatus = MetadataLag.evaluateStatus(
+            let lagStatus: LagStatus = evaluateStatus(
                 &state, learned: compatibleEpoch, applied: appliedEpoch, failure: failure,
                 now: time.monotonicNanoseconds)
             for fence in fences {
@@ -163,26 +170,35 @@ package final class MetadataLag: Sendable {
         }
     }
 
-    private static func evaluateStatus(
+    private func evaluateStatus(
         _ state: inout State, learned: UInt64, applied: UInt64, failure: String?, now: UInt64
     ) -> LagStatus {
-        notePause(&state, now)
+        MetadataLag.notePause(&state, now)
         if learned > state.learned { (state.learned, state.sinceNanoseconds) = (learned, now) }
         let waited: UInt64 = now &- state.sinceNanoseconds
         let isUnlearned: Bool =
-            state.peerEpoch > learned && now <= state.peerEpochSeenAtNanoseconds &+ evidenceNanoseconds
-        if isUnlearned, waited >= catchUpTimeoutNanoseconds || failure != nil {
+            state.peerEpoch > learned && now <= state.peerEpochSeenAtNanoseconds &+ MetadataLag.evidenceNanoseconds
+        if isUnlearned, waited >= MetadataLag.catchUpTimeoutNanoseconds || failure != nil {
+            let tables: Set<UUID>? =
+                failure == nil ? additive.changedTables(after: applied, through: state.peerEpoch) : nil
+            // The node has served the other tables so far, and is probably about to receive the newest edit.
+            if tables == nil, failure == nil,
+                now &- state.unknownSinceNanoseconds < MetadataLag.catchUpTimeoutNanoseconds
+            {
+                return .catchingUp
+            }
             let reason =
                 "has cluster metadata of epoch \(learned) and cannot fetch or store epoch \(state.peerEpoch), which "
                 + "other nodes have: check its disk space and its connections"
-            return .stale(StaleMetadata(reason: reason, affectsAccess: true))
+            return .stale(StaleMetadata(reason: reason, affectsAccess: true, tables: tables))
         }
         if let failure {
             let reason = "cannot apply the cluster metadata of epoch \(learned): \(failure)"
             return .stale(StaleMetadata(reason: reason, affectsAccess: false))
         }
         if now < state.resumingUntilNanoseconds { return .resuming }
-        return isUnlearned || state.peerEpoch > applied && waited < applyingNanoseconds ? .catchingUp : .current
+        return isUnlearned || state.peerEpoch > applied && waited < MetadataLag.applyingNanoseconds
+            ? .catchingUp : .current
     }
 }
 
@@ -192,8 +208,13 @@ package struct StaleMetadata: Equatable, Sendable {
     package let reason: String
     /// Whether roles and permissions may be out of date too.
     package let affectsAccess: Bool
+    /// The only tables whose definitions and permissions may be out of date, or nil for all.
+    private let tables: Set<UUID>?
 
-    package init(reason: String, affectsAccess: Bool) {
+    package func affects(_ table: UUID?) -> Bool { table.flatMap { tables?.contains($0) } ?? true }
+
+    package init(reason: String, affectsAccess: Bool, tables: Set<UUID>? = nil) {
+        self.tables = tables
         self.reason = reason
         self.affectsAccess = affectsAccess
     }

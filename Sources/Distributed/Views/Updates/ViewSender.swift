@@ -62,10 +62,27 @@ struct ViewSender: Sendable {
             guard let view = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes),
                 let (plan, targets) = try? route(to: view, token, from: batch.baseToken, on: shard)
             else { continue }
-            if targets.partners & shard.view.slowWriters(of: plan) != 0 { return .substitutes }
+            if targets.partners & dispensable(in: plan, on: shard) != 0 { return .substitutes }
             if targets.backups != 0 { awaited = .partners }
         }
         return awaited
+    }
+
+    /// Returns the view replicas that lag, or none if a quorum read could miss an update that was not sent to them.
+    private func dispensable(in plan: ReplicaPlan, on shard: ShardCoordination, onlyFarBehind: Bool = false) -> UInt64 {
+        let behind: UInt64 = shard.view.slowWriters(of: plan, onlyFarBehind: onlyFarBehind)
+        if behind == 0 { return 0 }
+        let prompt: UInt64 = plan.writable(shard.view.liveness) & ~behind
+        let localCount: Int = plan.set.natural.indices.count { plan.set.isLocal[$0] && prompt & 1 << UInt64($0) != 0 }
+        guard 2 * localCount > plan.set.local.natural else { return 0 }
+        // In the worst case, the base quorum consists of whole datacenters, and only a majority of each has the update.
+        let quorum: Int = plan.set.natural.count / 2 + 1
+        var (missingCount, updatedCount): (Int, Int) = (quorum, 0)
+        for count in plan.set.counts.map(\.natural).sorted(by: >) {
+            updatedCount += min(missingCount, count / 2 + 1)
+            missingCount -= min(missingCount, count)
+        }
+        return updatedCount + quorum > plan.set.natural.count ? behind : 0
     }
 
     private func positions(
@@ -77,13 +94,12 @@ struct ViewSender: Sendable {
         case .backups: return (targets.backups, 0)
         case .all: return (all, 0)
         case .substitutes, .prompt:
-            let behind: UInt64 = shard.view.slowWriters(of: plan, onlyFarBehind: recipients == .prompt)
+            let behind: UInt64 = dispensable(in: plan, on: shard, onlyFarBehind: recipients == .prompt)
             var sent: UInt64 = recipients == .prompt ? all : targets.partners
             if targets.partners & behind != 0 {
                 for index in plan.set.natural.indices where plan.set.isLocal[index] { sent |= 1 << UInt64(index) }
             }
-            guard recipients == .prompt else { return (sent & ~behind, 0) }
-            return sent & ~behind == 0 ? (all, 0) : (sent & ~behind, all & behind)
+            return (sent & ~behind, recipients == .prompt ? all & behind : 0)
         }
     }
 

@@ -1,6 +1,8 @@
 package import CQL
 package import Coordination
+import DataModel
 import Environment
+import Primitives
 
 /// Requests on a node whose cluster metadata is out of date.
 extension ShardExecutor {
@@ -10,8 +12,11 @@ extension ShardExecutor {
     }
 
     /// Rejects a write, because it might be encoded for columns that no longer exist.
-    func rejectWriteIfStale(_ context: RequestContext) throws(CQLError) {
-        if let staleness = context.staleness { throw ShardExecutor.staleMetadataError(staleness) }
+    ///
+    /// - Parameter tables: those that it writes to; nil stands for any table.
+    func rejectWriteIfStale(_ context: RequestContext, to tables: @autoclosure () -> [UUID?] = [nil]) throws(CQLError) {
+        guard let staleness = context.staleness, tables().contains(where: staleness.affects) else { return }
+        throw ShardExecutor.staleMetadataError(staleness)
     }
 
     /// Rejects a statement that a revoked permission might authorize. Drivers can still read the system tables that
@@ -21,6 +26,9 @@ extension ShardExecutor {
         switch statement.plan {
         case .use: return
         case .select(let plan) where plan.table.isComputed && plan.table.keyspace == "system": return
+        case .select where !staleness.affects(statement.table?.definition.id): return
+        case .modification(let plan) where !staleness.affects(plan.table.definition.id): return
+        case .batch(let batch) where !batch.plans.contains(where: { staleness.affects($0.table.definition.id) }): return
         default: throw ShardExecutor.staleMetadataError(staleness)
         }
     }
@@ -36,7 +44,7 @@ extension ShardExecutor {
     /// try another node. A feed read times out while it waits for the schema.
     package func replacingIfBehind(_ failure: CQLError) -> CQLError {
         switch failure {
-        case .invalid, .unauthorized, .unprepared, .readTimeout:
+        case .invalid, .unauthorized, .readTimeout:
             guard group.coordination.lag.isBehind else { return failure }
             return .overloaded(
                 message: "The request was refused, because this node has not applied the latest cluster metadata yet. "

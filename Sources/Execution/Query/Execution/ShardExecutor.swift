@@ -189,7 +189,7 @@ public final class ShardExecutor: @unchecked Sendable {
         _ statements: [(plan: ModificationPlan, values: [TermValue])], kind: BatchStatement.Kind?,
         _ context: RequestContext
     ) async throws -> QueryResult {
-        try rejectWriteIfStale(context)
+        try rejectWriteIfStale(context, to: statements.map(\.plan.table.definition.id))
         if let kind { try BatchRules.check(kind, statements.map(\.plan), hasTimestamp: false) }
         let isConditional: Bool = statements.contains { $0.plan.condition.isPresent }
         var workItems: [PartitionWork] = []

@@ -154,7 +154,9 @@ extension ShardWriter {
     func confirmSchema(of mutation: [UInt8], _ options: PaxosOptions) async throws(CoordinationFailure) {
         let mayBeStale: Bool = replica.mayBeStale(at: host.time.monotonicNanoseconds)
         let staleness: StaleMetadata? = mayBeStale ? await group.coordination.lag.catchUp(on: loop) : nil
-        guard staleness == nil, replica.isCurrent(mutation, schemaEpoch: options.schemaEpoch) else {
+        guard staleness?.affects(UUID(mutation.span.bytes)) != true,
+            replica.isCurrent(mutation, schemaEpoch: options.schemaEpoch)
+        else {
             throw .outcomeUnknown(options.serial, received: 0, required: 1)
         }
     }

@@ -149,7 +149,7 @@ extension ShardExecutor {
     package func write(
         _ batch: SimpleBatch, _ kind: BatchStatement.Kind, _ context: RequestContext
     ) async throws -> QueryResult {
-        try rejectWriteIfStale(context)
+        try rejectWriteIfStale(context, to: batch.workItems.map(\.table.definition.id))
         if hasGuardrails {
             try chargeRole(context, statementCount: batch.statements.count)
             try chargeWrites(batch.workItems, context)

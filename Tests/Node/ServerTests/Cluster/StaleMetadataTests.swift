@@ -1,8 +1,10 @@
 import CQL
+import Cluster
 import DataModel
 import Driver
 import Environment
 import NodeCore
+import NodeRuntime
 import SimulatedHost
 import Simulation
 import Testing
@@ -176,11 +178,14 @@ import Testing
                 "CREATE TABLE k.u (id int PRIMARY KEY)",
                 "CREATE KEYSPACE l WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
                 "CREATE TABLE l.u (id int PRIMARY KEY)",
-                "CREATE TYPE k.point (x int)", "GRANT SELECT ON k.t TO ann",
+                "CREATE TYPE k.point (x int)", "GRANT SELECT ON k.t TO ann", "ALTER TABLE k.u ADD w int",
+                AccessFixture.createRole("bob"), "CREATE INDEX ON k.u (w)",
             ] {
                 _ = try await root.query(text)
                 try await cluster.letTimePass(.seconds(15))
                 #expect(try await code(old) == nil, "\(text)")
+                #expect(try await code("UPDATE k.t SET v = 'y' WHERE id = 1 IF EXISTS") == nil, "\(text)")
+                #expect(try await code("SELECT v FROM k.t WHERE id = 1") == nil, "\(text)")
             }
             for text in new { #expect(try await code(text) == 0x1001) }
             #expect(try await code("CREATE TABLE k.refused (id int PRIMARY KEY)") == 0x1001)
@@ -191,6 +196,25 @@ import Testing
             try await cluster.waitUntilMembersAgree()
             for text in new { #expect(try await code(text) == nil) }
             #expect(try await code("SELECT * FROM k.missing") == 0x2200)
+        }
+    }
+
+    @Test func backupRecordsDoNotStopANodeWithAHungDisk() throws {
+        try WriteFixture.started().run { cluster in
+            cluster.nodes[1].machine.disk.faults.isHung = true
+            for value in [[1], nil] as [[UInt8]?] {
+                try await cluster.nodes[0].perform { node in
+                    _ = try await node.services.metadata.change(timeout: .seconds(10)) { before in
+                        var after = before
+                        after.backupRecords["note"] = value
+                        return after
+                    }
+                }
+                try await cluster.letTimePass(.seconds(5))
+                try await cluster.execute(Self.insert, at: 1)
+            }
+            cluster.nodes[1].machine.disk.faults.isHung = false
+            #expect(try await cluster.execute("SELECT v FROM k.t") == ["'new'"])
         }
     }
 
