@@ -128,6 +128,9 @@ public final class ReplicaShard: @unchecked Sendable {
             || admission.fence.isStale.load(ordering: .relaxed)
     }
 
+    /// Whether reads must check `MetadataLag` too.
+    package var hasEditedTables: Bool { admission.fence.hasEditedTables.load(ordering: .relaxed) }
+
     private static func ticks(_ duration: Duration) -> UInt64 {
         UInt64(max(1, min(1e15, duration / tick)))
     }

@@ -14,4 +14,6 @@ final class ShardFence: Sendable {
     let awakeUntilNanoseconds = Atomic<UInt64>(.max)
     /// Whether the node knows that its cluster metadata is out of date (`MetadataLag`).
     let isStale = Atomic<Bool>(false)
+    /// Whether it knows that tables were altered or dropped in that newer metadata.
+    let hasEditedTables = Atomic<Bool>(false)
 }

@@ -26,7 +26,7 @@ package final class MetadataLag: Sendable {
         /// The epoch that the node had learned when it last made progress or fell behind, and when that was.
         var learned: UInt64 = 0
         var sinceNanoseconds: UInt64 = 0
-        /// When `peerEpoch` last went beyond the edits whose changed tables are known.
+        /// When `peerEpoch` last went beyond the edits that are known to be limited.
         var unknownSinceNanoseconds: UInt64 = 0
         /// When the next heartbeat becomes overdue, and when the resume period after a missed one ends.
         var awakeUntilNanoseconds: UInt64 = .max
@@ -92,7 +92,7 @@ package final class MetadataLag: Sendable {
             {
                 (state.peerEpoch, state.learned, state.sinceNanoseconds) = (0, localEpoch, now)
             }
-            if epoch > state.peerEpoch, additive.changedTables(after: appliedEpoch, through: state.peerEpoch) != nil {
+            if epoch > state.peerEpoch, additive.areLimited(after: appliedEpoch, through: state.peerEpoch) {
                 state.unknownSinceNanoseconds = now
             }
             state.peerEpoch = max(state.peerEpoch, epoch)
@@ -162,7 +162,9 @@ package final class MetadataLag: Sendable {
             let lagStatus: LagStatus = evaluateStatus(
                 &state, learned: compatibleEpoch, applied: appliedEpoch, failure: failure,
                 now: time.monotonicNanoseconds)
+            let hasEditedTables: Bool = !additive.editedTables(afterApplied: appliedEpoch).isEmpty
             for fence in fences {
+                fence.hasEditedTables.store(hasEditedTables, ordering: .relaxed)
                 fence.isStale.store(lagStatus != .current, ordering: .relaxed)
                 fence.awakeUntilNanoseconds.store(state.awakeUntilNanoseconds, ordering: .releasing)
             }
@@ -179,10 +181,9 @@ package final class MetadataLag: Sendable {
         let isUnlearned: Bool =
             state.peerEpoch > learned && now <= state.peerEpochSeenAtNanoseconds &+ MetadataLag.evidenceNanoseconds
         if isUnlearned, waited >= MetadataLag.catchUpTimeoutNanoseconds || failure != nil {
-            let tables: Set<UUID>? =
-                failure == nil ? additive.changedTables(after: applied, through: state.peerEpoch) : nil
+            let isLimited: Bool = failure == nil && additive.areLimited(after: applied, through: state.peerEpoch)
             // The node has served the other tables so far, and is probably about to receive the newest edit.
-            if tables == nil, failure == nil,
+            if !isLimited, failure == nil,
                 now &- state.unknownSinceNanoseconds < MetadataLag.catchUpTimeoutNanoseconds
             {
                 return .catchingUp
@@ -190,7 +191,9 @@ package final class MetadataLag: Sendable {
             let reason =
                 "has cluster metadata of epoch \(learned) and cannot fetch or store epoch \(state.peerEpoch), which "
                 + "other nodes have: check its disk space and its connections"
-            return .stale(StaleMetadata(reason: reason, affectsAccess: true, tables: tables))
+            var staleness = StaleMetadata(reason: reason, affectsAccess: true)
+            (staleness.editedTables, staleness.isLimited) = (additive.editedTables(afterApplied: applied), isLimited)
+            return .stale(staleness)
         }
         if let failure {
             let reason = "cannot apply the cluster metadata of epoch \(learned): \(failure)"
@@ -208,13 +211,15 @@ package struct StaleMetadata: Equatable, Sendable {
     package let reason: String
     /// Whether roles and permissions may be out of date too.
     package let affectsAccess: Bool
-    /// The only tables whose definitions and permissions may be out of date, or nil for all.
-    private let tables: Set<UUID>?
+    /// The tables that are known to have been altered or dropped.
+    package fileprivate(set) var editedTables: Set<UUID> = []
+    /// Whether the definitions and permissions of all other tables are known to be current.
+    package fileprivate(set) var isLimited: Bool = false
 
-    package func affects(_ table: UUID?) -> Bool { table.flatMap { tables?.contains($0) } ?? true }
+    /// - Parameter table: nil for any table.
+    package func affects(_ table: UUID?) -> Bool { !isLimited || table.map(editedTables.contains) ?? true }
 
-    package init(reason: String, affectsAccess: Bool, tables: Set<UUID>? = nil) {
-        self.tables = tables
+    package init(reason: String, affectsAccess: Bool) {
         self.reason = reason
         self.affectsAccess = affectsAccess
     }

@@ -69,8 +69,8 @@ struct ViewSender: Sendable {
     }
 
     /// Returns the view replicas that lag, or none if a quorum read could miss an update that was not sent to them.
-    private func dispensable(in plan: ReplicaPlan, on shard: ShardCoordination, onlyFarBehind: Bool = false) -> UInt64 {
-        let behind: UInt64 = shard.view.slowWriters(of: plan, onlyFarBehind: onlyFarBehind)
+    private func dispensable(in plan: ReplicaPlan, on shard: ShardCoordination) -> UInt64 {
+        let behind: UInt64 = shard.view.slowWriters(of: plan)
         if behind == 0 { return 0 }
         let prompt: UInt64 = plan.writable(shard.view.liveness) & ~behind
         let localCount: Int = plan.set.natural.indices.count { plan.set.isLocal[$0] && prompt & 1 << UInt64($0) != 0 }
@@ -94,12 +94,16 @@ struct ViewSender: Sendable {
         case .backups: return (targets.backups, 0)
         case .all: return (all, 0)
         case .substitutes, .prompt:
-            let behind: UInt64 = dispensable(in: plan, on: shard, onlyFarBehind: recipients == .prompt)
+            // No write waits for the pages of a large deletion, so they need no quorum.
+            let behind: UInt64 =
+                recipients == .prompt
+                ? shard.view.slowWriters(of: plan, onlyFarBehind: true) : dispensable(in: plan, on: shard)
             var sent: UInt64 = recipients == .prompt ? all : targets.partners
             if targets.partners & behind != 0 {
                 for index in plan.set.natural.indices where plan.set.isLocal[index] { sent |= 1 << UInt64(index) }
             }
-            return (sent & ~behind, recipients == .prompt ? all & behind : 0)
+            guard recipients == .prompt else { return (sent & ~behind, 0) }
+            return sent & ~behind == 0 ? (all, 0) : (sent & ~behind, all & behind)
         }
     }
 

@@ -19,18 +19,37 @@ extension ShardExecutor {
         throw ShardExecutor.staleMetadataError(staleness)
     }
 
-    /// Rejects a statement that a revoked permission might authorize. Drivers can still read the system tables that
-    /// describe the cluster, so they can find another node.
-    func rejectAccessIfStale(_ statement: PreparedStatement, _ context: RequestContext) throws(CQLError) {
-        guard let staleness = context.staleness, staleness.affectsAccess, context.login != nil else { return }
+    /// Rejects a statement that a revoked permission might authorize, or that names an outdated table. Drivers can still
+    /// read the system tables that describe the cluster, so they can find another node.
+    func rejectIfStale(_ statement: PreparedStatement, _ context: RequestContext) throws(CQLError) {
+        guard let staleness = context.staleness else { return }
+        try rejectIfOutdated(statement, staleness)
+        guard staleness.affectsAccess, context.login != nil else { return }
         switch statement.plan {
         case .use: return
         case .select(let plan) where plan.table.isComputed && plan.table.keyspace == "system": return
-        case .select where !staleness.affects(statement.table?.definition.id): return
-        case .modification(let plan) where !staleness.affects(plan.table.definition.id): return
-        case .batch(let batch) where !batch.plans.contains(where: { staleness.affects($0.table.definition.id) }): return
+        case .select, .modification, .batch: if !staleness.isLimited { fallthrough }
         default: throw ShardExecutor.staleMetadataError(staleness)
         }
+    }
+
+    /// Rejects a statement that was planned against a table which is known to have been altered or dropped. It would
+    /// return dropped data, or have a driver bind values of the wrong types.
+    package func rejectIfOutdated(_ statement: PreparedStatement, _ staleness: StaleMetadata) throws(CQLError) {
+        if staleness.editedTables.isEmpty { return }
+        // Copied keys have the masks of another table.
+        let isCurrent: (CompiledTable) -> Bool = {
+            !staleness.editedTables.contains($0.definition.id) && $0.copiedKeys == nil
+        }
+        let mayRun: Bool =
+            switch statement.plan {
+            case .select(let plan): isCurrent(plan.table)
+            case .modification(let plan): isCurrent(plan.table)
+            case .batch(let batch): batch.plans.allSatisfy { isCurrent($0.table) }
+            case .transaction, .changes, .explain: false
+            default: true
+            }
+        if !mayRun { throw ShardExecutor.staleMetadataError(staleness) }
     }
 
     /// Rejects a change of the metadata that would wait for this node's disk, and then have an unknown outcome.
@@ -41,10 +60,10 @@ extension ShardExecutor {
     }
 
     /// Replaces an error that may only mean that this node lacks a new table, column or grant. Drivers would not
-    /// try another node. A feed read times out while it waits for the schema.
+    /// try another node, nor do they if a statement cannot be prepared again. A feed read times out while it waits for the schema.
     package func replacingIfBehind(_ failure: CQLError) -> CQLError {
         switch failure {
-        case .invalid, .unauthorized, .readTimeout:
+        case .invalid, .badCredentials, .unauthorized, .unprepared, .readTimeout:
             guard group.coordination.lag.isBehind else { return failure }
             return .overloaded(
                 message: "The request was refused, because this node has not applied the latest cluster metadata yet. "

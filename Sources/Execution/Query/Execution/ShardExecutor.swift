@@ -123,7 +123,7 @@ public final class ShardExecutor: @unchecked Sendable {
                     "Invalid amount of bind variables: expected \(statement.markers.columns.count), got \(values.count)"
             )
         }
-        try rejectAccessIfStale(statement, context)
+        try rejectIfStale(statement, context)
         // A later USE does not change what a prepared statement refers to.
         let keyspace: String? = statement.keyspace ?? context.keyspace
         try context.login?.check(statement, keyspace: keyspace, catalog.schema)

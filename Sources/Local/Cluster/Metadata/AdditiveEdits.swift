@@ -10,8 +10,8 @@ import Synchronization
 package final class AdditiveEdits: Sendable {
     private struct State {
         var epochs: ClosedRange<UInt64>?
-        /// The edits in `epochs` that requests wait for, with the tables that they change.
-        var changes: [(epoch: UInt64, tables: Set<UUID>)] = []
+        /// The edits in `epochs` that requests wait for, because they change tables or add roles.
+        var changes: [UInt64] = []
         /// The metadata at the end of `epochs`, until it is stored.
         var unstored: ClusterMetadata?
         var hasStoreFailed: Bool = false
@@ -23,6 +23,8 @@ package final class AdditiveEdits: Sendable {
     private static let changeLimit: Int = 256
 
     private let state: Mutex<State> = Mutex(State())
+    /// The last known epoch that alters or drops each table, whatever else its edit does.
+    private let editEpochs: Mutex<[UUID: UInt64]> = Mutex([:])
 
     package init() {}
 
@@ -30,20 +32,30 @@ package final class AdditiveEdits: Sendable {
     package func lastCompatibleEpoch(with epoch: UInt64) -> UInt64 {
         state.withLock { state in
             guard let epochs = state.epochs, epochs.contains(epoch &+ 1) else { return epoch }
-            return state.changes.first { $0.epoch > epoch }.map { $0.epoch - 1 } ?? epochs.upperBound
+            return state.changes.first { $0 > epoch }.map { $0 - 1 } ?? epochs.upperBound
         }
     }
 
-    /// Returns the only tables whose requests may differ between two epochs, or nil if that is not known.
-    package func changedTables(after epoch: UInt64, through last: UInt64) -> Set<UUID>? {
-        state.withLock { state in
-            guard let epochs = state.epochs, epochs.contains(epoch &+ 1), last <= epochs.upperBound else { return nil }
-            return state.changes.reduce(into: []) { if $1.epoch > epoch { $0.formUnion($1.tables) } }
+    /// Whether all edits between two epochs are known, and affect no requests but those of `editedTables`.
+    package func areLimited(after epoch: UInt64, through last: UInt64) -> Bool {
+        state.withLock { $0.epochs.map { $0.contains(epoch &+ 1) && last <= $0.upperBound } ?? false }
+    }
+
+    /// Returns the tables that are known to be altered or dropped after the epoch that the node has applied.
+    package func editedTables(afterApplied epoch: UInt64) -> Set<UUID> {
+        editEpochs.withLock { epochs in
+            if epochs.isEmpty { return [] }
+            epochs = epochs.filter { $0.value > epoch }
+            return Set(epochs.keys)
         }
     }
 
     /// Records a decided edit before it is stored. Calls of this and the next two methods must not overlap.
     func note(_ edit: MetadataEdit, stored: ClusterMetadata) {
+        guard edit.epoch > stored.epoch else { return }
+        for table in AdditiveEdits.changedTables(edit, from: stored) {
+            editEpochs.withLock { $0[table] = max($0[table] ?? 0, edit.epoch) }
+        }
         var known: State = state.withLock { $0 }
         let before: ClusterMetadata = known.unstored ?? stored
         // An edit that cannot be applied is reported when it is stored.
@@ -53,12 +65,13 @@ package final class AdditiveEdits: Sendable {
         else { return }
         if known.epochs?.upperBound != before.epoch { known = State() }
         var first: UInt64 = known.epochs?.lowerBound ?? edit.epoch
-        let tables: Set<UUID> = AdditiveEdits.changedTables(edit, from: before)
-        // A node that lacks a new role must not tell its clients that their password is wrong.
-        if !tables.isEmpty || after.access.roles.count != before.access.roles.count {
-            known.changes.append((edit.epoch, tables))
+        // A login waits for a new role.
+        if !AdditiveEdits.changedTables(edit, from: before).isEmpty
+            || after.access.roles.count != before.access.roles.count
+        {
+            known.changes.append(edit.epoch)
         }
-        if known.changes.count > AdditiveEdits.changeLimit { first = known.changes.removeFirst().epoch + 1 }
+        if known.changes.count > AdditiveEdits.changeLimit { first = known.changes.removeFirst() + 1 }
         (known.epochs, known.unstored) = (min(first, edit.epoch)...edit.epoch, after)
         state.withLock { [known] in $0 = known }
     }
@@ -88,7 +101,7 @@ package final class AdditiveEdits: Sendable {
         edit.changes.allSatisfy { change in
             let path: [Substring] = MetadataEntries.path(of: change.key)
             switch path[0] {
-            case "grant": return keepsGrants(from: before.access, to: after.access)
+            case "grant": return keepsGrants(from: before, to: after)
             case "role": return before.access.roles.allSatisfy { after.access.roles[$0.key] == $0.value }
             case "keyspace": return path.count == 2 && before.schema.keyspaces[String(path[1])] == nil
             case "type":
@@ -98,9 +111,15 @@ package final class AdditiveEdits: Sendable {
         }
     }
 
-    private static func keepsGrants(from old: AccessRules, to new: AccessRules) -> Bool {
-        old.grants.allSatisfy { resource, grants in
-            grants.allSatisfy { new.grants[resource]?[$0.key]?.isSuperset(of: $0.value) == true }
+    /// The grants on a dropped table do not count, because all requests for that table are refused.
+    private static func keepsGrants(from old: ClusterMetadata, to new: ClusterMetadata) -> Bool {
+        old.access.grants.allSatisfy { resource, grants in
+            if case .table(let keyspace, let name) = resource, old.schema.table(keyspace, name) != nil,
+                new.schema.table(keyspace, name) == nil
+            {
+                return true
+            }
+            return grants.allSatisfy { new.access.grants[resource]?[$0.key]?.isSuperset(of: $0.value) == true }
         }
     }
 }

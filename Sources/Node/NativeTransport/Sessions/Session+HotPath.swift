@@ -108,7 +108,11 @@ extension Session: DurabilityWaiter, FastObserver {
         }
         if inFlight.mustShed || statement.isRead && statement.needsWarning { return false }
         if request.body.count > FastStatement.viewWriteByteLimit, statement.updatesViews { return false }
-        if replica.mayBeStale(at: clockNanoseconds), !statement.isRead || loginState.login != nil { return false }
+        if replica.mayBeStale(at: clockNanoseconds),
+            !statement.isRead || loginState.login != nil || replica.hasEditedTables
+        {
+            return false
+        }
         if executor.hasGuardrails || statement.computesValues || statement.hasPartitionList {
             return prepareAndPerform(statement, request)
         }

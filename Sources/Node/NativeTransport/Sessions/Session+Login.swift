@@ -87,7 +87,10 @@ extension Session {
             do throws(CQLError) {
                 let role: String = try await authenticator.authenticate(given.user, given.password, from: address)
                 if !isClosed { refusal = enter(as: role, with: isProvisional ? .provisionalPassword : .password) }
-            } catch { refusal = error }
+            } catch {
+                // The role or its password may be new. Drivers give up after Bad credentials.
+                refusal = isProvisional ? executor.replacingIfBehind(error) : error
+            }
             inFlight.end(byteCount: 0)
             loginState.endPasswordCheck()
             statements.audit?.noteLogin(

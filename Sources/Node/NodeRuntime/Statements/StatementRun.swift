@@ -96,6 +96,7 @@ package struct StatementRun {
         trace?.add("Preparing statement")
         let statement: PreparedStatement = try await executor.prepare(text, keyspace: keyspace)
         running.statements = [statement]
+        if let staleness { try executor.rejectIfOutdated(statement, staleness) }
         return statement
     }
 

@@ -167,7 +167,8 @@ import Testing
         try cluster.run { cluster in
             let node: SimulatedNode = cluster.nodes[0]
             let password = try #require(try await Self.line(Self.file, of: node))
-            #expect(try await AccessFixture.refusal { try await cluster.logIn("cassandra", password) }?.code == 0x0100)
+            // The node knows that it lacks an edit, so it does not call the password wrong.
+            #expect(try await AccessFixture.refusal { try await cluster.logIn("cassandra", password) }?.code == 0x1001)
             try await cluster.clients.sleep(for: .seconds(12))
             node.machine.disk.faults.failureProbability = 0
             try await cluster.waitUntil("the superuser can log in", within: 30) {

@@ -138,6 +138,8 @@ import Testing
 
     @Test func aNodeThatCannotStoreMetadataRefusesWritesUntilItCan() throws {
         try WriteFixture.started().run { cluster in
+            try await cluster.execute("CREATE TABLE k.other (id int PRIMARY KEY)")
+            try await cluster.waitUntilMembersAgree()
             Self.failMetadata(of: cluster.nodes[1])
             try await cluster.execute("ALTER TABLE k.t DROP v")
             try await cluster.execute("ALTER TABLE k.t ADD v text")
@@ -148,7 +150,10 @@ import Testing
                 #expect(refusal?.code == 0x1001)
             }
             #expect(cluster.nodes[1].logLines.contains { $0.contains("cannot fetch or store epoch") })
-            #expect(try await cluster.execute("SELECT c FROM k.t", at: 1) == [])
+            #expect(try await cluster.execute("SELECT id FROM k.other", at: 1) == [])
+            // The node would return the dropped column.
+            let read = try await AccessFixture.refusal { try await cluster.execute("SELECT * FROM k.t", at: 1) }
+            #expect(read?.code == 0x1001)
             try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (1, 0, 'other')")
             Self.failMetadata(of: cluster.nodes[1], false)
             try await cluster.waitUntilMembersAgree()
@@ -218,16 +223,17 @@ import Testing
         }
     }
 
-    @Test(arguments: [("text", "'x'"), ("set<int>", "{1}")])
-    func aRowWithOnlyANewColumnExistsForANodeThatLacksTheColumn(type: String, value: String) throws {
+    @Test(arguments: [("text", "'x'"), ("set<int>", "{1}")], ["", " WHERE id = 1", " WHERE id = 1 AND c = 1"])
+    func aRowWithOnlyANewColumnExistsForANodeThatLacksTheColumn(added: (type: String, value: String), filter: String)
+        throws
+    {
         try WriteFixture.started().run { cluster in
-            Self.failMetadata(of: cluster.nodes[1])
-            try await cluster.execute("ALTER TABLE k.t ADD added \(type)")
-            try await cluster.execute("UPDATE k.t SET added = \(value) WHERE id = 1 AND c = 1")
+            // The read starts before the metadata arrives.
+            for other in [0, 2] { cluster.delay(from: other, to: 1, milliseconds: 900) }
+            try await cluster.execute("ALTER TABLE k.t ADD added \(added.type)")
+            try await cluster.execute("UPDATE k.t SET added = \(added.value) WHERE id = 1 AND c = 1")
             try await cluster.execute("UPDATE k.t SET added = null WHERE id = 1 AND c = 2")
-            for filter in ["", " WHERE id = 1", " WHERE id = 1 AND c = 1"] {
-                #expect(try await cluster.execute("SELECT c FROM k.t" + filter, at: 1) == ["1"], "\(filter)")
-            }
+            #expect(try await cluster.execute("SELECT c FROM k.t" + filter, at: 1) == ["1"])
         }
     }
 
