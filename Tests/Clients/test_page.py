@@ -18,6 +18,7 @@ from martlet_cluster import MartletCluster
 from martlet_node import binary
 
 ROOT = pathlib.Path(__file__).parents[2]
+STARTING = ("The node is starting.", "The node is not accepting clients (nodetool enablebinary).")
 
 
 def ask(node, path, body=None, headers=None):
@@ -31,7 +32,7 @@ def ask(node, path, body=None, headers=None):
         except urllib.error.HTTPError as error:
             refusal = json.load(error)
             # The client port opens just before a node's startup ends.
-            if refusal.get("error") != "The node is starting." or time.monotonic() > deadline:
+            if refusal.get("error") not in STARTING or time.monotonic() > deadline:
                 return error.code, refusal
         time.sleep(0.05)
 
@@ -235,7 +236,7 @@ def test_statements_need_a_login_where_clients_do(make_node):
     node = make_node(authenticator="PasswordAuthenticator", authorizer="CassandraAuthorizer", initial_password="s3cret").start()
     body = {"statement": "SELECT role FROM system_auth.roles"}
     status, answer = ask(node, "/query", body)
-    assert status == 400 and "A username and a password are required" in answer["error"]
+    assert status == 400 and "A username and a password are required" in answer["error"], answer
     status, answer = ask(node, "/query", {**body, "user": "cassandra", "password": "wrong"})
     assert status == 400 and "incorrect" in answer["error"]
     status, answer = ask(node, "/query", {**body, "user": "cassandra", "password": "s3cret"})

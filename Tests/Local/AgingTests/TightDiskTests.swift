@@ -23,6 +23,12 @@ import Testing
         let world = SimulatedWorld(seed: seed)
         let machine = world.makeHost(name: "a", loopCount: shardCount)
         let (host, disk) = (machine.host, machine.disk)
+        // Suspended tasks keep the disk alive, with every file that a power failure could bring back.
+        let blank = disk.image()
+        defer {
+            machine.kill()
+            disk.restore(blank)
+        }
         try world.run(on: host.loops[0], timeLimit: .seconds(86_400)) {
             let node = try await Node(host, disk, definition(strategy))
             disk.faults.capacityByteCount = diskByteCount.map { disk.usedByteCount + $0 }

@@ -106,7 +106,7 @@ extension RunTests {
         Planted(
             plant: .forgetSilentNodes, work: [.access],
             faults: [event(500, 2_000, .split(nodes: [0])), event(3_000, 2_000, .split(nodes: [1]))],
-            rules: [.whatIsRevokedIsForbidden]),
+            rules: [.whatIsRevokedIsForbidden, .whatIsGrantedWorks]),
         Planted(
             plant: .forgetRestOfMerge, work: [.rows],
             faults: (0..<10).flatMap { round in

@@ -26,7 +26,7 @@ extension RunTests {
             OperatorPlant(.cleanUpWithoutProof, .single, .emptyJoin, seed: 1, .acknowledgedWriteIsReadable),
         ],
         long: [
-            OperatorPlant(.shareOnePredecessor, .plain, .resize, seed: 1, .nothingDeletedReturns),
+            OperatorPlant(.shareOnePredecessor, .plain, .resize, seed: 15, .nothingDeletedReturns),
             OperatorPlant(.extractSkipsEdges, .plain, .resize, seed: 1, .acknowledgedWriteIsReadable),
             OperatorPlant(.healDropsHealthyRows, .plain, .loseFiles, seed: 4, .acknowledgedWriteIsReadable),
             OperatorPlant(.countIncompleteReplica, .plain, .loseFiles, seed: 1, .acknowledgedWriteIsReadable),
