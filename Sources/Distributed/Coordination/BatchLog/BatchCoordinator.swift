@@ -14,6 +14,7 @@ package final class BatchCoordinator: @unchecked Sendable {
     private let log: BatchLog
     private let writes: PartitionWrites
     private let host: Host
+    private var members: BatchlogMembers
 
     /// The longest recent wait for one batchlog endpoint after the other had answered, and until when it counts.
     private var straggler: (nanoseconds: UInt64, untilNanoseconds: UInt64) = (0, 0)
@@ -26,6 +27,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         self.log = log
         self.writes = writes
         self.host = host
+        self.members = BatchlogMembers(view.topology, local: view.local)
     }
 
     /// How much of the latency of recent batches is due to a single slow batchlog endpoint.
@@ -138,66 +140,65 @@ package final class BatchCoordinator: @unchecked Sendable {
         return id
     }
 
-    private var localMember: Member? {
-        view.topology.members(in: view.topology.localDatacenter).first { $0.id == view.local }
+    /// Returns the nodes that can be endpoints. This node is among them only if there is no other.
+    private func candidates(_ level: Consistency, without lost: Set<NodeID>) throws(CoordinationFailure)
+        -> BatchlogEndpoints
+    {
+        if members.topology !== view.topology { members = BatchlogMembers(view.topology, local: view.local) }
+        var random = EntropyGenerator(host.entropy)
+        var others: [BatchlogEndpoints.Candidate] = members.peers
+        others.removeAll { !view.liveness.acceptsWrites($0.id) }
+        if others.isEmpty {
+            guard members.peers.isEmpty || level == .any else { throw .unavailable(.one, required: 1, alive: 0) }
+            return BatchlogEndpoints([ownCandidate], &random)
+        }
+        let lags: [UInt64] = view.lags(of: others.map(\.id))
+        let lowest: UInt64 = lags.min() ?? 0
+        for index in others.indices where lags[index] > lowest { others[index].lagNanoseconds = lags[index] }
+        if !lost.isEmpty { others.removeAll { lost.contains($0.id) } }
+        return BatchlogEndpoints(others, &random)
     }
 
-    /// Returns the other nodes that can be endpoints: those without lag in order of preference, and the rest by their lag.
-    private func candidates(_ level: Consistency) throws(CoordinationFailure) -> (healthy: [NodeID], slow: [NodeID]) {
-        let members: [Member] = view.topology.members(in: view.topology.localDatacenter)
-        guard let local = localMember,
-            members.contains(where: { $0.id != view.local && $0.state.isStaying })
-        else { return ([view.local], []) }
-        let others = members.filter { $0.id != view.local && $0.state.isStaying && view.liveness.acceptsWrites($0.id) }
-        if others.isEmpty {
-            guard level == .any else { throw .unavailable(.one, required: 1, alive: 0) }
-            return ([view.local], [])
-        }
-        let ranked: [(lag: UInt64, member: Member)] = Array(zip(view.lags(of: others.map(\.id)), others))
-        let lowest: UInt64 = ranked.map(\.lag).min() ?? 0
-        var random = EntropyGenerator(host.entropy)
-        let healthy: [NodeID] = BatchlogEndpoints.ordered(
-            ranked.filter { $0.lag == lowest }.map { ($0.member.id, $0.member.rack) }, localRack: local.rack, &random)
-        return (healthy, ranked.filter { $0.lag > lowest }.sorted { $0.lag < $1.lag }.map(\.member.id))
+    private var ownCandidate: BatchlogEndpoints.Candidate {
+        BatchlogEndpoints.Candidate(view.local, rack: BatchlogEndpoints.ownNode)
     }
 
     /// Sends a batch to its endpoints, and returns the timer that adds a spare one if they are late.
-    ///
-    /// - Parameter send: returns false if the batch cannot be sent to a node.
-    private func startEndpoints(
-        _ collector: BatchlogResponseCollector, _ level: Consistency, without lost: Set<NodeID>,
-        send: @escaping (NodeID) -> Bool
-    ) throws(CoordinationFailure) -> SpareTimer {
-        let (healthy, slow): ([NodeID], [NodeID]) = try candidates(level)
-        var untried = ArraySlice((healthy + slow).filter { !lost.contains($0) })
-        func startNext() -> Bool {
-            while let node = untried.popFirst() {
-                guard send(node) else { continue }
-                collector.endpoints.append(node)
-                return true
-            }
-            return false
-        }
+    private func startEndpoints(_ batch: StoredBatch, _ collector: BatchlogResponseCollector)
+        throws(CoordinationFailure) -> SpareTimer?
+    {
         // The first entry must outlive this node, unless there is no other.
-        guard startNext() else { throw .unavailable(.one, required: 1, alive: 0) }
+        guard startNextEndpoint(batch, collector) else { throw .unavailable(.one, required: 1, alive: 0) }
         // With a single entry, a backup would lack the batch while that node is down. This node can hold the second.
-        if healthy != [view.local], localMember?.state.isStaying == true, view.localHealth == .healthy {
-            untried.insert(view.local, at: untried.firstIndex(where: slow.contains) ?? untried.endIndex)
+        if collector.endpoints[0] != view.local, members.isLocalStaying, view.localHealth == .healthy {
+            collector.untried.add(ownCandidate)
         }
-        while collector.endpoints.count < BatchlogEndpoints.count, let next = untried.first,
-            !slow.contains(next) || view.lags(of: [next] + healthy)[0] < PeerCondition.farBehindNanoseconds, startNext()
+        while collector.endpoints.count < BatchlogEndpoints.count, let next = collector.untried.next,
+            next.lagNanoseconds == 0
+                || view.lags(of: [next.id] + collector.untried.healthy)[0] < PeerCondition.farBehindNanoseconds,
+            startNextEndpoint(batch, collector)
         {}
         collector.expectedCount = collector.endpoints.count
         view.spares.earn()
-        return SpareTimer(on: loop) { [view] in
-            guard collector.end == nil, let next = untried.first else { return true }
-            let nodes: [NodeID] = [next] + collector.endpoints
+        if collector.untried.next == nil { return nil }
+        return SpareTimer(on: loop) { [self] in
+            guard collector.end == nil, let next = collector.untried.next else { return true }
+            let nodes: [NodeID] = [next.id] + collector.endpoints
             let lags: [UInt64] = view.lags(of: nodes)
             let isForLaggard: Bool = zip(nodes, lags).contains { node, lag in
                 collector.isAwaited(node) && lag >= lags[0] &+ PeerCondition.farBehindNanoseconds
             }
-            return view.spares.admits(isForLaggard: isForLaggard) && startNext()
+            return view.spares.admits(isForLaggard: isForLaggard) && startNextEndpoint(batch, collector)
         }
+    }
+
+    private func startNextEndpoint(_ batch: StoredBatch, _ collector: BatchlogResponseCollector) -> Bool {
+        while let node = collector.untried.take() {
+            guard startStoring(batch, at: node, collector) else { continue }
+            collector.endpoints.append(node)
+            return true
+        }
+        return false
     }
 
     /// - Returns: The endpoints, or nil if one of them reported a newer truncation or was added to `lost`.
@@ -206,11 +207,10 @@ package final class BatchCoordinator: @unchecked Sendable {
         _ trace: RequestTrace?
     ) async throws(CoordinationFailure) -> [NodeID]? {
         loop.mustBeCurrent()
-        let collector = BatchlogResponseCollector(host.time)
-        let spare: SpareTimer = try startEndpoints(collector, level, without: lost) { [self] in
-            startStoring(batch, at: $0, collector, timeoutMilliseconds, trace)
-        }
-        defer { spare.cancel() }
+        let collector = BatchlogResponseCollector(
+            try candidates(level, without: lost), timeoutMilliseconds, trace, host.time)
+        let spare: SpareTimer? = try startEndpoints(batch, collector)
+        defer { spare?.cancel() }
         // A write to the local disk has no other deadline.
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
             collector.deadlinePassed()
@@ -245,16 +245,13 @@ package final class BatchCoordinator: @unchecked Sendable {
         straggler = (now &- start, now &+ 1_000_000_000)
     }
 
-    private func startStoring(
-        _ batch: StoredBatch, at node: NodeID, _ collector: BatchlogResponseCollector, _ milliseconds: UInt32,
-        _ trace: RequestTrace?
-    ) -> Bool {
+    private func startStoring(_ batch: StoredBatch, at node: NodeID, _ collector: BatchlogResponseCollector) -> Bool {
         if node == view.local {
             let log: BatchLog = self.log
             host.background.run("keep a batch", on: loop) {
                 do {
                     try await log.store(batch)
-                    trace?.add("Storing the batch in the batchlog")
+                    collector.trace?.add("Storing the batch in the batchlog")
                     collector.recordStored(at: node)
                 } catch ReplicaError.truncated(let stamp) {
                     collector.finish(.truncated(stamp))
@@ -264,7 +261,8 @@ package final class BatchCoordinator: @unchecked Sendable {
         }
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
-            .batchStore, for: collector, tag: 0, timeoutMilliseconds: milliseconds, trace: trace)
+            .batchStore, for: collector, tag: 0, timeoutMilliseconds: collector.timeoutMilliseconds,
+            trace: collector.trace)
         guard outcome == .ready else { return false }
         BatchMessage.write(batch, to: &link.output)
         link.end()
@@ -296,6 +294,9 @@ private enum BatchlogWriteOutcome: Sendable {
 
 /// Collects the batchlog endpoints' responses. Confined to its loop; `Sendable` is unchecked for that reason.
 private final class BatchlogResponseCollector: Awaited<BatchlogWriteOutcome>, ReplyReceiver, @unchecked Sendable {
+    let timeoutMilliseconds: UInt32
+    let trace: RequestTrace?
+    var untried: BatchlogEndpoints
     /// Set after all requests are sent, before any response can arrive.
     var expectedCount = 0
     /// The nodes that were sent the batch, including a spare.
@@ -308,8 +309,12 @@ private final class BatchlogResponseCollector: Awaited<BatchlogWriteOutcome>, Re
     private(set) var firstStoredNanoseconds: UInt64?
     private let time: any TimeSource
 
-    init(_ time: any TimeSource) {
-        self.time = time
+    init(
+        _ candidates: BatchlogEndpoints, _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?,
+        _ time: any TimeSource
+    ) {
+        (self.untried, self.timeoutMilliseconds) = (candidates, timeoutMilliseconds)
+        (self.trace, self.time) = (trace, time)
         super.init()
     }
 

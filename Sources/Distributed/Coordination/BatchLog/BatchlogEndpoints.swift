@@ -1,35 +1,78 @@
 package import Cluster
 
 /// Chooses the nodes whose batchlog stores a batch while it is being written.
-package enum BatchlogEndpoints {
+///
+/// It yields the nodes in order of preference: those on other racks, round-robin across racks, then those on the local rack,
+/// then this node, and last the nodes that lag, by their lag. Equal nodes come in random order.
+///
+/// Hot: one for each logged batch.
+package struct BatchlogEndpoints {
+    package struct Candidate {
+        package let id: NodeID
+        /// `localRack`, `ownNode`, or another number for each other rack.
+        package let rack: Int
+        /// 0 for the nodes with the lowest lag.
+        package var lagNanoseconds: UInt64 = 0
+
+        package init(_ id: NodeID, rack: Int) { (self.id, self.rack) = (id, rack) }
+    }
+
     /// The number of batchlog endpoints, if enough nodes are available.
     package static let count = 2
+    package static let localRack: Int = 0
+    package static let ownNode: Int = -1
 
-    /// Returns the nodes in order of preference: those on other racks first, round-robin across racks, then those on
-    /// the local rack. The racks, and the nodes within a rack, are shuffled.
-    ///
-    /// - Parameter nodes: the live nodes of the local datacenter, excluding this node.
-    package static func ordered(
-        _ nodes: [(id: NodeID, rack: String)], localRack: String, _ random: inout some RandomNumberGenerator
-    ) -> [NodeID] {
-        var racks: [[NodeID]] = []
-        var rackIndexes: [String: Int] = [:]
-        var localNodes: [NodeID] = []
-        for node in nodes.shuffled(using: &random) {
-            if node.rack == localRack {
-                localNodes.append(node.id)
-            } else if let rackIndex = rackIndexes[node.rack] {
-                racks[rackIndex].append(node.id)
-            } else {
-                rackIndexes[node.rack] = racks.count
-                racks.append([node.id])
-            }
+    /// The nodes that were taken come first.
+    private var nodes: [Candidate]
+    private var takenCount: Int = 0
+
+    package init(_ nodes: consuming [Candidate], _ random: inout some RandomNumberGenerator) {
+        self.nodes = nodes
+        self.nodes.shuffle(using: &random)
+    }
+
+    /// The other nodes without lag.
+    var healthy: [NodeID] {
+        nodes.filter { $0.lagNanoseconds == 0 && $0.rack != BatchlogEndpoints.ownNode }.map(\.id)
+    }
+
+    /// The node that `take` would return.
+    var next: Candidate? { nextIndex.map { nodes[$0] } }
+
+    mutating func add(_ node: Candidate) { nodes.append(node) }
+
+    package mutating func take() -> NodeID? {
+        guard let index = nextIndex else { return nil }
+        nodes.insert(nodes.remove(at: index), at: takenCount)
+        takenCount += 1
+        return nodes[takenCount - 1].id
+    }
+
+    private var nextIndex: Int? { (takenCount..<nodes.count).min { rank(nodes[$0]) < rank(nodes[$1]) } }
+
+    private func rank(_ node: Candidate) -> (UInt64, Int) {
+        switch node.rack {
+        case BatchlogEndpoints.ownNode: (0, .max)
+        case BatchlogEndpoints.localRack: (node.lagNanoseconds, .max - 1)
+        default: (node.lagNanoseconds, (0..<takenCount).count { nodes[$0].rack == node.rack })
         }
-        var ordered: [NodeID] = []
-        let largestRackSize: Int = racks.map(\.count).max() ?? 0
-        for depth in 0..<largestRackSize {
-            for rack in racks where depth < rack.count { ordered.append(rack[depth]) }
+    }
+}
+
+/// The members of the local datacenter that can hold a batchlog entry in one topology.
+struct BatchlogMembers {
+    let topology: Topology
+    let peers: [BatchlogEndpoints.Candidate]
+    let isLocalStaying: Bool
+
+    init(_ topology: Topology, local: NodeID) {
+        let members: [Member] = topology.members(in: topology.localDatacenter)
+        let own: Member? = members.first { $0.id == local }
+        let racks: [String] = (own.map { [$0.rack] } ?? []) + members.map(\.rack)
+        self.topology = topology
+        isLocalStaying = own?.state.isStaying == true
+        peers = members.filter { own != nil && $0.id != local && $0.state.isStaying }.map {
+            BatchlogEndpoints.Candidate($0.id, rack: racks.firstIndex(of: $0.rack) ?? BatchlogEndpoints.localRack)
         }
-        return ordered + localNodes
     }
 }

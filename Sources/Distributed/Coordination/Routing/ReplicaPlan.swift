@@ -95,6 +95,10 @@ public final class ReplicaPlan {
         return true
     }
 
+    /// Whether `canReadLocally` has returned true for a level.
+    @inline(__always)
+    func isKnownToReadLocally(at level: Consistency) -> Bool { localReadLevels & 1 &<< level.rawValue != 0 }
+
     /// Whether a read at a level may use the local data and compare it with digests from peers. Hot: once per request.
     public func canCompareLocally(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
@@ -155,8 +159,13 @@ public final class ReplicaPlan {
     }
 
     /// Returns the data-lane link to a replica. Hot: once per message.
-    func link(at position: Int, of messages: ShardMessages) -> PeerLink {
-        if let known = links[position] { return known }
+    @inline(__always)
+    func link(at position: Int, of messages: @autoclosure () -> ShardMessages) -> PeerLink {
+        links[position] ?? findLink(at: position, of: messages())
+    }
+
+    @inline(never)
+    private func findLink(at position: Int, of messages: ShardMessages) -> PeerLink {
         let link: PeerLink = messages.link(to: set.node(at: position), lane: .data)
         links[position] = link
         return link

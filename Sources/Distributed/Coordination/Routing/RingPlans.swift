@@ -22,12 +22,23 @@ public final class RingPlans {
     }
 
     public func plan(of token: Token) -> ReplicaPlan {
+        let index: Int = index(of: token)
+        return plans[index] ?? makePlan(index, token)
+    }
+
+    /// Whether the token's plan is known to read locally at a level. It spares the caller a reference to the plan.
+    package func isKnownToReadLocally(_ token: Token, at level: Consistency) -> Bool {
+        plans[index(of: token)]?.isKnownToReadLocally(at: level) ?? false
+    }
+
+    @inline(__always)
+    private func index(of token: Token) -> Int {
         var (low, high): (Int, Int) = (0, ends.count)
         while low < high {
             let middle: Int = (low &+ high) >> 1
             if ends[middle] < token { low = middle &+ 1 } else { high = middle }
         }
-        return plans[low] ?? makePlan(low, token)
+        return low
     }
 
     @inline(never)

@@ -298,7 +298,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     /// Moves a decided write from the window to the backlog, and takes it out of the backlog of each replica that is done.
     @inline(__always)
-    private func updateAccounts() {
+    private func updateAccounts(_ coordinator: WriteCoordinator) {
         #if PLANTS
         if InjectedBug.isEnabled(.backlogHoldsWindow), !quorum.isOver { return }
         #endif
@@ -318,7 +318,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     @inline(__always)
     private func addToBacklogs(of positions: UInt64, byteCount: Int) {
-        guard let plan else { return }
+        guard positions != 0, let plan else { return }
         for position in Positions(positions) {
             let link: PeerLink = plan.link(at: position, of: coordinator.view.messages)
             link.backlogByteCount &+= byteCount
@@ -328,7 +328,9 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     private func releaseIfComplete() {
         guard isActive, quorum.isDecided else { return }
-        updateAccounts()
+        // Load it once, because each access to an unowned reference costs reference counting.
+        let coordinator: WriteCoordinator = self.coordinator
+        updateAccounts(coordinator)
         guard quorum.isOver else { return }
         if change != nil { coordinator.endChange(of: self) }
         isActive = false

@@ -26,15 +26,17 @@ extension ShardExecutor {
         let token = buffers.token
         let shard: Int = slices.shard(of: token)
         if shard != index { return .elsewhere(shard) }
-        let plan: ReplicaPlan = statement.ring.plan(of: token)
-        guard plan.canReadLocally(at: level), !coordination.view.readsElsewhere(plan, at: level) else {
-            return try readWithPeers(statement, request, plan, token, observer)
+        if !statement.ring.isKnownToReadLocally(token, at: level) || coordination.view.localHealth != .healthy {
+            let plan: ReplicaPlan = statement.ring.plan(of: token)
+            guard plan.canReadLocally(at: level), !coordination.view.readsElsewhere(plan, at: level) else {
+                return try readWithPeers(statement, request, plan, token, observer)
+            }
         }
         let now: Int64? = statement.store.hasLargeRows ? time.wallMicroseconds : nil
         let result: SingleRowResult = try readRow(statement, token, at: now.map { $0 / 1_000_000 } ?? .max)
         guard mayRespond(result, request) else { return outcome(ofDeclined: result) }
         guard store.isLastReadDurable else {
-            return try replyWhenDurable(store.lastReadPosition, request, plan, observer) {
+            return try replyWhenDurable(store.lastReadPosition, request, statement.ring.plan(of: token), observer) {
                 try respond(result, statement, request, now: now, into: &$0)
             }
         }

@@ -7,10 +7,24 @@ import Testing
 @Suite struct BatchlogEndpointsTests {
     private static func ordered(_ racks: [String], seed: UInt64) -> [(id: NodeID, rack: String)] {
         let nodes = racks.enumerated().map { (id: ReplicaWorld.id($0.offset), rack: $0.element) }
-        var random = SeededGenerator(seed: seed)
-        let order = BatchlogEndpoints.ordered(nodes, localRack: "r1", &random)
+        // The local rack is r1.
+        let candidates = nodes.map { BatchlogEndpoints.Candidate($0.id, rack: (Int($0.rack.dropFirst()) ?? 1) - 1) }
+        let order = Self.order(of: candidates, seed: seed)
         #expect(order.count == nodes.count)
         return order.compactMap { id in nodes.first { $0.id == id } }
+    }
+
+    private static func order(of candidates: [BatchlogEndpoints.Candidate], seed: UInt64 = 1) -> [NodeID] {
+        var random = SeededGenerator(seed: seed)
+        return Array(sequence(state: BatchlogEndpoints(candidates, &random)) { $0.take() })
+    }
+
+    @Test func thisNodeComesAfterHealthyPeersAndBeforeThoseThatLag() {
+        var nodes = [1, 2, BatchlogEndpoints.ownNode, BatchlogEndpoints.localRack, 1].enumerated().map {
+            BatchlogEndpoints.Candidate(ReplicaWorld.id($0.offset), rack: $0.element)
+        }
+        (nodes[0].lagNanoseconds, nodes[1].lagNanoseconds) = (9, 5)
+        #expect(Self.order(of: nodes) == [4, 3, 2, 1, 0].map(ReplicaWorld.id))
     }
 
     @Test func nobodyIsOfferedWhereNobodyIs() {
