@@ -23,7 +23,7 @@ package final class AdditiveEdits: Sendable {
     private static let changeLimit: Int = 256
 
     private let state: Mutex<State> = Mutex(State())
-    /// The last known epoch that alters or drops each table, whatever else its edit does.
+    /// The last known epoch that changes the reads of each table, whatever else its edit does.
     private let editEpochs: Mutex<[UUID: UInt64]> = Mutex([:])
 
     package init() {}
@@ -41,7 +41,7 @@ package final class AdditiveEdits: Sendable {
         state.withLock { $0.epochs.map { $0.contains(epoch &+ 1) && last <= $0.upperBound } ?? false }
     }
 
-    /// Returns the tables that are known to be altered or dropped after the epoch that the node has applied.
+    /// Returns the tables whose reads are known to change after the epoch that the node has applied.
     package func editedTables(afterApplied epoch: UInt64) -> Set<UUID> {
         editEpochs.withLock { epochs in
             if epochs.isEmpty { return [] }
@@ -53,9 +53,7 @@ package final class AdditiveEdits: Sendable {
     /// Records a decided edit before it is stored. Calls of this and the next two methods must not overlap.
     func note(_ edit: MetadataEdit, stored: ClusterMetadata) {
         guard edit.epoch > stored.epoch else { return }
-        for table in AdditiveEdits.changedTables(edit, from: stored) {
-            editEpochs.withLock { $0[table] = max($0[table] ?? 0, edit.epoch) }
-        }
+        noteEdited(AdditiveEdits.changedTables(edit, from: stored), in: edit.epoch)
         var known: State = state.withLock { $0 }
         let before: ClusterMetadata = known.unstored ?? stored
         // An edit that cannot be applied is reported when it is stored.
@@ -65,15 +63,22 @@ package final class AdditiveEdits: Sendable {
         else { return }
         if known.epochs?.upperBound != before.epoch { known = State() }
         var first: UInt64 = known.epochs?.lowerBound ?? edit.epoch
+        let changed: Set<UUID> = AdditiveEdits.changedTables(edit, from: before)
+            .union(AdditiveEdits.unmaskedTables(from: before, to: after))
+        noteEdited(changed, in: edit.epoch)
         // A login waits for a new role.
-        if !AdditiveEdits.changedTables(edit, from: before).isEmpty
-            || after.access.roles.count != before.access.roles.count
-        {
+        if !changed.isEmpty || after.access.roles.count != before.access.roles.count {
             known.changes.append(edit.epoch)
         }
         if known.changes.count > AdditiveEdits.changeLimit { first = known.changes.removeFirst() + 1 }
         (known.epochs, known.unstored) = (min(first, edit.epoch)...edit.epoch, after)
         state.withLock { [known] in $0 = known }
+    }
+
+    private func noteEdited(_ tables: Set<UUID>, in epoch: UInt64) {
+        editEpochs.withLock { epochs in
+            for table in tables { epochs[table] = max(epochs[table] ?? 0, epoch) }
+        }
     }
 
     func noteStored(_ epoch: UInt64) {
@@ -86,13 +91,47 @@ package final class AdditiveEdits: Sendable {
     /// A disk that fails will not catch up by itself, so the node must report that it is behind.
     func noteStoreFailure() { state.withLock { $0 = State(hasStoreFailed: true) } }
 
+    /// Returns the tables whose reads give other results after an edit of the schema.
     private static func changedTables(_ edit: MetadataEdit, from before: ClusterMetadata) -> Set<UUID> {
-        Set(
-            edit.changes.compactMap { change in
-                let path: [Substring] = MetadataEntries.path(of: change.key)
-                return path.count == 3 && path[0] == "table"
-                    ? before.schema.table(String(path[1]), String(path[2]))?.id : nil
-            })
+        var tables: [TableDefinition] = []
+        for change in edit.changes {
+            let path: [String] = MetadataEntries.path(of: change.key).map(String.init)
+            guard path.count == 3, let keyspace = before.schema.keyspaces[path[1]] else { continue }
+            switch path[0] {
+            case "table": tables += before.schema.table(path[1], path[2]).map { [$0] } ?? []
+            case "type":
+                tables += keyspace.sortedTables.filter { $0.columns.contains { $0.type.refersToUserType(path[2]) } }
+            case "function" where keyspace.functions.values.contains { MetadataEntries.id(of: $0) == path[2] }:
+                // A read of any table can call it.
+                tables += userTables(of: before)
+            default: break
+            }
+        }
+        return Set(tables.map(\.id))
+    }
+
+    /// Returns the tables with masks that some role need not see any more.
+    private static func unmaskedTables(from old: ClusterMetadata, to new: ClusterMetadata) -> Set<UUID> {
+        let opened: [AccessResource: [String: PermissionSet]] = new.access.grants.filter { resource, grants in
+            grants.contains { $1.contains(.unmask) && old.access.grants[resource]?[$0]?.contains(.unmask) != true }
+        }
+        if opened.isEmpty { return [] }
+        // A view has the permissions of its base table, so the whole keyspace counts.
+        let masked: [TableDefinition] = userTables(of: old).filter { table in
+            table.columns.contains { $0.mask != nil }
+                && opened.keys.contains { resource in
+                    guard case .table(let keyspace, let name) = resource else {
+                        return resource.keyspace ?? table.keyspace == table.keyspace
+                    }
+                    return keyspace == table.keyspace && old.schema.table(keyspace, name) != nil
+                }
+        }
+        return Set(masked.map(\.id))
+    }
+
+    private static func userTables(of metadata: ClusterMetadata) -> [TableDefinition] {
+        metadata.schema.sortedKeyspaces.filter { !$0.isLocal && !ClusterMetadata.builtInKeyspaces.contains($0.name) }
+            .flatMap(\.sortedTables)
     }
 
     private static func keepsAllButTables(_ edit: MetadataEdit, from before: ClusterMetadata, to after: ClusterMetadata)

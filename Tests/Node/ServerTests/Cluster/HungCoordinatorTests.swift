@@ -16,13 +16,20 @@ import Testing
         var statements: [String]
         var altersTable = true
         var affectsAll = false
+        var unmasks = false
     }
 
     private static func create(_ table: String, _ type: String) -> [String] {
-        [
-            "CREATE TABLE k.\(table) (id int PRIMARY KEY, v \(type), w int)",
-            "INSERT INTO k.\(table) (id, v, w) VALUES (1, 7, 7)",
+        let mask = table == "untouched" ? "" : " MASKED WITH DEFAULT"
+        return [
+            "CREATE TYPE IF NOT EXISTS k.\(table)_u (x int)",
+            "CREATE TABLE k.\(table) (id int PRIMARY KEY, v \(type), w int, u frozen<\(table)_u>, m int\(mask))",
+            "INSERT INTO k.\(table) (id, v, w, u, m) VALUES (1, 7, 7, {x: 7}, 7)",
         ]
+    }
+
+    private static func function(_ result: Int) -> String {
+        "CREATE OR REPLACE FUNCTION k.f(x int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return \(result);'"
     }
 
     private static func changes(of table: String, _ step: Int, hasLogins: Bool) -> [Change] {
@@ -39,11 +46,17 @@ import Testing
             Change(
                 statements: ["CREATE TYPE k.t\(step) (x int)", "DROP TYPE k.t\(step)"], altersTable: false,
                 affectsAll: true),
+            Change(
+                statements: [
+                    "ALTER TYPE \(name)_u ADD \(added) int", "UPDATE \(name) SET u = {\(added): 1} WHERE id = 1",
+                ], affectsAll: true),
+            Change(statements: [function(step + 1)], affectsAll: true),
         ]
         return !hasLogins
             ? open
             : open + [
                 Change(statements: ["ALTER TABLE \(name) ALTER v MASKED WITH DEFAULT"]),
+                Change(statements: ["GRANT UNMASK ON \(name) TO ann"], unmasks: true),
                 Change(statements: [AccessFixture.createRole("r\(step)")], altersTable: false),
                 Change(
                     statements: ["REVOKE SELECT ON KEYSPACE k FROM ann", "GRANT SELECT ON k.untouched TO ann"],
@@ -65,6 +78,7 @@ import Testing
         }
         return [
             try await answer { text(try await connection.query("SELECT * FROM k.\(table)", options: options)) },
+            try await answer { text(try await connection.query("SELECT k.f(id) FROM k.\(table)", options: options)) },
             try await answer {
                 let select = try await connection.prepare("SELECT * FROM k.\(table) WHERE id = ?")
                 return text(try await connection.execute(select, values: [Int32(1)], options: options))
@@ -79,9 +93,11 @@ import Testing
         ]
     }
 
-    @Test(arguments: 0..<12 as Range<UInt64>) func itAnswersLikeItsPeersOrRefuses(seed: UInt64) throws {
+    @Test(arguments: 0..<24 as Range<UInt64>) func itAnswersLikeItsPeersOrRefuses(seed: UInt64) throws {
         let hasLogins = seed % 2 == 0
-        let settings = hasLogins ? AccessFixture.settings : [:]
+        let settings = (hasLogins ? AccessFixture.settings : [:]).merging(["user_defined_functions_enabled": "true"]) {
+            $1
+        }
         let cluster = try SimulatedCluster(seed: seed, nodeCount: 3, settings: settings)
         try cluster.start()
         try cluster.run { cluster in
@@ -94,10 +110,10 @@ import Testing
             let root = try await connect("cassandra", 0)
             let grants = [
                 AccessFixture.createRole("ann"), "GRANT SELECT ON KEYSPACE k TO ann",
-                "GRANT MODIFY ON KEYSPACE k TO ann",
+                "GRANT MODIFY ON KEYSPACE k TO ann", "GRANT EXECUTE ON ALL FUNCTIONS TO ann",
             ]
             for text in ["CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"]
-                + Self.tables.flatMap({ Self.create($0, "int") }) + (hasLogins ? grants : [])
+                + Self.tables.flatMap({ Self.create($0, "int") }) + [Self.function(0)] + (hasLogins ? grants : [])
             { _ = try await root.query(text, options: QueryOptions(consistency: .all)) }
             let (healthy, sick) = (try await connect("ann", 0), try await connect("ann", 1))
             cluster.nodes[1].machine.disk.faults.isHung = true
@@ -105,11 +121,13 @@ import Testing
             for step in 0..<5 {
                 let table = Self.tables[random.below(3)]
                 let choices = Self.changes(of: table, step, hasLogins: hasLogins)
-                let change = choices[random.below(choices.count)]
+                // Each kind comes first once, before a refusal can hide it.
+                let change = choices[step == 0 ? Int(seed / 2) % choices.count : random.below(choices.count)]
                 for text in change.statements {
                     _ = try await root.query(text, options: QueryOptions(consistency: .quorum))
                 }
                 refusable.formUnion(change.affectsAll ? Self.tables : change.altersTable ? [table] : [])
+                if change.unmasks { refusable.formUnion(Self.tables.dropLast()) }
                 try await cluster.letTimePass(.seconds(6))
                 for table in Self.tables {
                     for (expected, found) in zip(
