@@ -154,6 +154,10 @@ package final class BatchCoordinator: @unchecked Sendable {
         }
         let lags: [UInt64] = view.lags(of: others.map(\.id))
         let lowest: UInt64 = lags.min() ?? 0
+        // All peers are silent or stalled, which is like down.
+        if level == .any, lowest >= PeerCondition.farBehindNanoseconds, view.localHealth == .healthy {
+            return BatchlogEndpoints([ownCandidate], &random)
+        }
         for index in others.indices where lags[index] > lowest { others[index].lagNanoseconds = lags[index] }
         if !lost.isEmpty { others.removeAll { lost.contains($0.id) } }
         return BatchlogEndpoints(others, &random)

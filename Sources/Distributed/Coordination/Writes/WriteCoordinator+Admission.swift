@@ -39,8 +39,10 @@ extension WriteCoordinator {
 
     /// Whether a replica is far behind the others and has so many requests that a view update becomes a hint. The updates
     /// for it would otherwise fill the backlog of its base replicas, which then take no more writes.
-    func isFlooded(_ position: Int, of plan: ReplicaPlan, among alive: UInt64) -> Bool {
-        plan.link(at: position, of: view.messages).outstandingCount > 256
+    ///
+    /// That backlog is limited in bytes, so the larger the update, the fewer requests are too many.
+    func isFlooded(_ position: Int, of plan: ReplicaPlan, among alive: UInt64, byteCount: Int) -> Bool {
+        plan.link(at: position, of: view.messages).outstandingCount > (1 << 20) / max(byteCount, 4 << 10)
             && view.ranking(alive, of: plan).farBehind >> UInt64(position) & 1 != 0
     }
 

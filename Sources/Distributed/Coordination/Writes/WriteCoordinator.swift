@@ -141,7 +141,7 @@ public final class WriteCoordinator: @unchecked Sendable {
                 operation.confirm(position)
             } else if position == plan.localPosition {
                 writeLocally(mutation, table, plan, operation, timeoutMilliseconds)
-            } else if alive & bit == 0 || isFlooded(position, of: plan, among: alive) {
+            } else if alive & bit == 0 || isFlooded(position, of: plan, among: alive, byteCount: mutation.byteCount) {
                 operation.skipDownReplica(position, plan.set.node(at: position))
             } else {
                 let link: PeerLink = plan.link(at: position, of: view.messages)

@@ -1,0 +1,65 @@
+import CQL
+import DataModel
+import Driver
+import Environment
+import NodeCore
+import SimulatedHost
+import Simulation
+import Testing
+import Views
+
+/// Writes beside a sick node, in shapes that the availability checker does not draw.
+@Suite struct SickPeerTests {
+    private func started(nodeCount: Int, factor: Int, _ statements: String...) throws -> SimulatedCluster {
+        let cluster = try SimulatedCluster(seed: 1, nodeCount: nodeCount, shardCount: 1)
+        try cluster.start()
+        try cluster.run { cluster in
+            try await cluster.execute(
+                "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': \(factor)}")
+            for text in [WriteFixture.table] + statements { try await cluster.execute(text) }
+            try await cluster.letTimePass(.seconds(3))
+        }
+        return cluster
+    }
+
+    @Test func aLoggedBatchAtAnyNeedsNoPeerWhoseDiskHangs() throws {
+        try started(nodeCount: 2, factor: 2).run { cluster in
+            cluster.nodes[1].machine.disk.faults.isHung = true
+            try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (0, 0, 'v')", .one)
+            try await cluster.letTimePass(.seconds(5))
+            let inserts = (1...2).map { "INSERT INTO k.t (id, c, v) VALUES (\($0), 0, 'v');" }.joined()
+            try await cluster.execute("BEGIN BATCH \(inserts) APPLY BATCH", .any)
+            #expect(try await cluster.execute("SELECT v FROM k.t WHERE id IN (1, 2)", .one).count == 2)
+            cluster.nodes[1].machine.disk.faults.isHung = false
+        }
+    }
+
+    @Test func largeUpdatesForASlowReplicaDoNotFillTheViewBacklog() throws {
+        let view =
+            "CREATE MATERIALIZED VIEW k.m AS SELECT * FROM k.t WHERE id IS NOT NULL AND c IS NOT NULL "
+            + "PRIMARY KEY (c, id)"
+        try started(nodeCount: 4, factor: 3, view).run { cluster in
+            for node in cluster.nodes[..<3] {
+                cluster.world.network.changeLink(from: cluster.nodes[3].machine, to: node.machine) {
+                    $0.latency = SimulatedLatency(minimum: .milliseconds(1_800), maximum: .milliseconds(1_800))
+                }
+            }
+            let connection = try await cluster.clients.connect(to: cluster.nodes[0])
+            let insert = try await connection.prepare("INSERT INTO k.t (id, c, v) VALUES (?, ?, ?)")
+            var largest = 0
+            for step in 0..<400 {
+                let value = String(repeating: "x", count: step < 200 ? 1 : 200_000)
+                _ = try await connection.execute(
+                    insert, values: [Int32(step), Int32(step + 1_000), value],
+                    options: QueryOptions(consistency: .quorum))
+                try await cluster.letTimePass(.milliseconds(step < 200 ? 25 : 10))
+                for node in cluster.nodes[..<3] {
+                    let statuses = try await node.perform { await $0.services.views.statuses() }
+                    largest = max(largest, statuses[0].backlogByteCount)
+                }
+            }
+            // This is the smallest capacity that a backlog can have.
+            #expect(largest < 4 << 20)
+        }
+    }
+}
