@@ -39,7 +39,7 @@ struct FeedTruncations: Sendable {
         let renewal: any BackgroundWork = host.background.run("hold back writes", on: host.loops[0]) {
             var hasWarned: Bool = false
             while host.time.monotonicNanoseconds < deadline {
-                do { try await host.time.sleep(for: FeedTruncations.pollInterval) } catch { return }
+                guard await host.time.tick(FeedTruncations.pollInterval) else { return }
                 let silentCount: Int = await members.count - requestStatus(members, closing).count
                 guard silentCount > 0, !hasWarned, !Task.isCancelled else { continue }
                 hasWarned = true

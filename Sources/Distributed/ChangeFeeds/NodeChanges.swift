@@ -196,8 +196,7 @@ package final class NodeChanges: Sendable {
     private func runExpiryLoop() async {
         var (failing, losing): (Set<UUID>, Set<UUID>) = ([], [])
         var timers: [UUID: RetentionTimer] = [:]
-        while true {
-            do { try await node.services.host.time.sleep(for: NodeChanges.expiryPeriod) } catch { return }
+        while await node.services.host.time.tick(NodeChanges.expiryPeriod) {
             guard node.services.clock.data.hasMeasuredSkew else { continue }
             let feeds: [(base: TableDefinition, log: TableDefinition)] = state.withLock { $0.feeds }
             for id in Set(timers.keys).subtracting(feeds.map(\.log.id)) { timers[id] = nil }

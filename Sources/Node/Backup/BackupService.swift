@@ -48,7 +48,7 @@ package final class BackupService: Sendable {
             await ArchiveGapWatch.run(context, restorable)
         }
         let work: any BackgroundWork = host.background.run("supervise backup jobs", on: host.loops[0]) { [context] in
-            while (try? await host.time.sleep(for: .seconds(1))) != nil {
+            while await host.time.tick(.seconds(1)) {
                 await supervisor.round()
                 await context.staging.cleanUp(context)
             }

@@ -49,7 +49,6 @@ package final class LiveImportTarget: ImportTarget {
     private static let timeoutMilliseconds: UInt32 = 10_000
     /// Writes are retried with exponential backoff while replicas are overloaded or briefly down.
     private static let attemptCount = 6
-    private static let initialBackoff: Duration = .milliseconds(250)
 
     /// - Parameter needsQuorum: false if the import must work without any other node, as for SSTables that are linked.
     package init(_ services: any ImportServices, needsQuorum: Bool = true) {
@@ -169,7 +168,7 @@ package final class LiveImportTarget: ImportTarget {
     private func send(_ all: [PartitionWrite], to table: UUID, _ images: ImportImages?) async throws {
         let timeout: UInt32 = LiveImportTarget.timeoutMilliseconds
         var (waiting, level): ([PartitionWrite], Consistency) = (all, .quorum)
-        var backoff: Duration = LiveImportTarget.initialBackoff
+        var backoff = Backoff(from: .milliseconds(250), to: .seconds(60))
         for attempt in 1...LiveImportTarget.attemptCount {
             let ticket: WriteTicket = try await ticket(for: table)
             var failures: [CoordinationFailure?]
@@ -200,8 +199,7 @@ package final class LiveImportTarget: ImportTarget {
             guard attempt < LiveImportTarget.attemptCount else {
                 throw AdminFailure.unavailable(try await services.group.run(on: 0) { $0.clientError(failure).message })
             }
-            try await services.host.time.sleep(for: backoff)
-            backoff = backoff * 2
+            try await backoff.sleep(services.host.time)
         }
     }
 

@@ -49,7 +49,7 @@ package final class ImportHold: Sendable {
         await renew()
         let work: any BackgroundWork = host.background.run("renew import leases", on: host.loops[0]) { [self] in
             while !Task.isCancelled {
-                do { try await host.time.sleep(for: ImportHold.tick) } catch { return }
+                guard await host.time.tick(ImportHold.tick) else { return }
                 await renew()
             }
         }

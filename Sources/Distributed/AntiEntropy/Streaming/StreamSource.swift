@@ -307,7 +307,7 @@ package final class StreamSource: @unchecked Sendable {
         isPacing = true
         host.background.run("pace streams", on: host.loops[0]) { [self] in
             var (pacer, idle): (StreamPacer, Duration) = (StreamPacer(leastRate: least, latencies: await read()), .zero)
-            while idle < .seconds(5), (try? await host.time.sleep(for: StreamPacer.interval)) != nil, !isStopped,
+            while idle < .seconds(5), await host.time.tick(StreamPacer.interval), !isStopped,
                 case let present = await read(), leastRate == least
             {
                 idle = sentByteCount == 0 ? idle + StreamPacer.interval : .zero

@@ -65,8 +65,7 @@ package final class IntentSweeper: Sendable {
     private func runScanLoop(_ paxos: PaxosCoordinator, _ report: @Sendable (any Error) -> Void) async {
         let time: any TimeSource = resolver.host.time
         var (nextScan, scannedEpoch): (UInt64, UInt64) = (0, 0)
-        while true {
-            do { try await time.sleep(for: .seconds(1)) } catch { return }
+        while await time.tick(.seconds(1)) {
             guard paxos.view.messages.formats >= .transactions else { continue }
             // A ring change streams intents.
             guard time.monotonicNanoseconds >= nextScan || paxos.view.placementEpoch != scannedEpoch else { continue }
@@ -87,7 +86,7 @@ package final class IntentSweeper: Sendable {
         while true {
             // The jitter keeps the replicas of an intent from all resolving it at once.
             let pause: Duration = .milliseconds(1_000 + Int64(host.entropy.next() % 1_000))
-            do { try await host.time.sleep(for: pause) } catch { return }
+            guard await host.time.tick(pause) else { return }
             let failures: [any Error] = await sweep(resolver.shards[index])
             let earlierCount: Int? = state.withLock { $0.unresolvedCounts.updateValue(failures.count, forKey: index) }
             if let failure = failures.first, earlierCount ?? 0 == 0, !Task.isCancelled { report(failure) }

@@ -88,14 +88,14 @@ package actor RangeAssigner {
         while let known = applied, known.confirming(known, by: local) != nil {
             // A failure is retried.
             _ = try? await services.log.change(timeout: settings.changeTimeout) { $0.confirming(known, by: local) }
-            do { try await services.host.time.sleep(for: settings.interval) } catch { return }
+            guard await services.host.time.tick(settings.interval) else { return }
         }
     }
 
     private func releaseWhenQuiet() async {
         defer { releasing = nil }
         while let before = applied {
-            do { try await services.host.time.sleep(for: settings.cleanupDelay) } catch { return }
+            guard await services.host.time.tick(settings.cleanupDelay) else { return }
             // Earlier formats do not record whether a range was streamed.
             guard let now = applied, now.changes.isEmpty, now.formats >= .replicationChanges else { return }
             // The metadata keeps no proofs for a node that has left.

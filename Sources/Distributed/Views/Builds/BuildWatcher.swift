@@ -48,7 +48,7 @@ final class BuildWatcher: @unchecked Sendable {
     private func watch(_ entry: ViewRegistry.Entry) async {
         var pause: Duration = .milliseconds(4)
         repeat {
-            do { try await registry.host.time.sleep(for: pause) } catch { return }
+            guard await registry.host.time.tick(pause) else { return }
             pause = min(pause * 1.5, .seconds(2))
         } while await !isBuiltEverywhere(entry)
         if entry.build.isBuilt { entry.build.placementEpoch = nil }

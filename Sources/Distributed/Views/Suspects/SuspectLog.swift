@@ -95,7 +95,7 @@ final class SuspectLog: @unchecked Sendable {
             row.marker = RowMarker(timestamp: entry.timestamp)
             do { try await store(row, for: entry.suspect) } catch {
                 // Storage itself reports why it rejects writes.
-                guard !isStopped, (try? await replica.host.time.sleep(for: .milliseconds(200))) != nil else { return }
+                guard !isStopped, await replica.host.time.tick(.milliseconds(200)) else { return }
                 continue
             }
             queued.remove(queue.removeFirst().suspect)

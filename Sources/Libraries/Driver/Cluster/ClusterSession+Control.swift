@@ -103,7 +103,7 @@ extension ClusterSession {
                     let pause: Duration = schedule.nextDelay(
                         after: hasCredentialSource ? nil : error, random: host.entropy.next())
                     self?.options.onNotice?(.topologyUnavailable(error, pause: pause))
-                    guard (try? await host.time.sleep(for: pause)) != nil else { return }
+                    guard await host.time.tick(pause) else { return }
                 }
             }
         }

@@ -70,7 +70,7 @@ final class NodePool: Sendable {
                 // Cancellation during the delay ends this task, because a newer one has replaced it.
                 let pause: Duration = schedule.nextDelay(after: self?.persistentFailure, random: host.entropy.next())
                 self?.reportFailure(pause)
-                guard (try? await host.time.sleep(for: pause)) != nil else { return }
+                guard await host.time.tick(pause) else { return }
             }
         }
         let obsolete: (any BackgroundWork)? = state.withLock { state in

@@ -49,7 +49,7 @@ extension MetadataLog {
                 latecomers = nil
                 return
             }
-            do { try await host.time.sleep(for: settings.seedInterval) } catch { return }
+            guard await host.time.tick(settings.seedInterval) else { return }
         }
     }
 

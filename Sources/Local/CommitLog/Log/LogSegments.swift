@@ -233,7 +233,7 @@ final class LogSegments: Sendable {
                 readiness.signal()
                 if case .outOfSpace = error { requestFlushes(isDiskFull: true) }
                 // Space may become available at any time, and polling once a second is cheap.
-                do { try await host.time.sleep(for: .seconds(1)) } catch { return }
+                guard await host.time.tick(.seconds(1)) else { return }
                 work.signal()
             }
         }

@@ -91,7 +91,7 @@ final class LogWriter: Sendable {
 
     private func pause(_ duration: Duration) async {
         // The sleep is canceled only at shutdown, when waiters must be woken immediately.
-        do { try await segments.host.time.sleep(for: duration) } catch { return }
+        guard await segments.host.time.tick(duration) else { return }
     }
 
     private func wakeWaiting() {

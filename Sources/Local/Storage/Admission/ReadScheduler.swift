@@ -46,11 +46,10 @@ package final class ReadScheduler: Sendable {
     package func admit(
         to memory: ReadMemory, on loop: any Loop, until deadline: UInt64, while isNeeded: () -> Bool = { true }
     ) async -> ReadPermit? {
-        var delay: UInt64 = 1_000_000
+        var backoff = Backoff(from: .milliseconds(1), to: .milliseconds(64))
         while !memory.hasSmallSlot(forBusyClient: true) {
-            await loop.pause(nanoseconds: delay)
+            await loop.pause(nanoseconds: backoff.next().clampedNanoseconds)
             guard isNeeded(), host.time.monotonicNanoseconds < deadline else { return nil }
-            delay = min(2 * delay, 64_000_000)
         }
         return ReadPermit(self, memory, shares: ServiceLevel.fullShares)
     }

@@ -55,7 +55,7 @@ final class BackgroundScrubber: @unchecked Sendable {
                     try await step()
                 } catch {
                     shard.health.report(.scrubberFailed(shard: shard.index, error))
-                    do { try await shard.host.time.sleep(for: BackgroundScrubber.retryDelay) } catch { return }
+                    guard await shard.host.time.tick(BackgroundScrubber.retryDelay) else { return }
                 }
             }
         }
@@ -94,7 +94,7 @@ final class BackgroundScrubber: @unchecked Sendable {
             windowMicroseconds: windowSeconds * 1_000_000, leftByteCount: leftByteCount)
         if due > now {
             let pause: Int64 = min(due - now, BackgroundScrubber.maximumSleepMicroseconds)
-            do { try await shard.host.time.sleep(for: .microseconds(pause)) } catch { return }
+            guard await shard.host.time.tick(.microseconds(pause)) else { return }
             return
         }
         // Look up the SSTable only now, because holding a reference keeps it on disk.

@@ -104,7 +104,7 @@ final class CorruptionHandler: @unchecked Sendable {
                     } catch {
                         // The disk is failing or full, or the table is being truncated. Retry after a delay.
                     }
-                    do { try await shard.host.time.sleep(for: CorruptionHandler.retryDelay) } catch { return }
+                    guard await shard.host.time.tick(CorruptionHandler.retryDelay) else { return }
                 }
             }
         }

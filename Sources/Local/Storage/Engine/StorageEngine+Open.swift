@@ -220,7 +220,7 @@ extension StorageEngine {
                 } catch {
                     if case .closed = error { return }
                 }
-                do { try await host.time.sleep(for: .seconds(1)) } catch { return }
+                guard await host.time.tick(.seconds(1)) else { return }
             }
         }
     }

@@ -43,7 +43,7 @@ struct StripeConversion: Sendable {
                 if await convert(Array(batch), at: balance) { hasAdvanced = true }
             }
             if hasAdvanced { continue }
-            do { try await engine.host.time.sleep(for: StripeConversion.retryDelay) } catch { return }
+            guard await engine.host.time.tick(StripeConversion.retryDelay) else { return }
         }
     }
 

@@ -78,7 +78,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         while !shard.isClosed {
             let unfinished: [TableStore] = await indexQueuedTables()
             if unfinished.isEmpty || shard.isClosed { return }
-            do { try await shard.host.time.sleep(for: SecondaryIndexBuilder.retryDelay) } catch { return }
+            guard await shard.host.time.tick(SecondaryIndexBuilder.retryDelay) else { return }
             indexQueue += unfinished.filter { table in !indexQueue.contains { $0 === table } }
         }
     }

@@ -25,7 +25,7 @@ struct ArchiveGapWatch {
     /// Runs until it is cancelled.
     static func run(_ context: BackupContext, _ restorable: RestorableTimes) async {
         var watch: ArchiveGapWatch = ArchiveGapWatch(context: context, restorable)
-        while (try? await context.host.time.sleep(for: .microseconds(periodMicroseconds))) != nil {
+        while await context.host.time.tick(.microseconds(periodMicroseconds)) {
             await watch.round()
         }
     }

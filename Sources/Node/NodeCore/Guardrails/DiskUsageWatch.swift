@@ -24,7 +24,7 @@ struct DiskUsageWatch: Sendable {
                 if states != published, (try? await services.group.publish(diskUsage: states)) != nil {
                     published = states
                 }
-            } while (try? await services.host.time.sleep(for: DiskUsageWatch.interval)) != nil
+            } while await services.host.time.tick(DiskUsageWatch.interval)
         }
     }
 

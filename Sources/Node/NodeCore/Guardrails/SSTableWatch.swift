@@ -26,7 +26,7 @@ struct SSTableWatch: Sendable {
             var checked: Set<String> = []
             var partitions: LargePartitionLog = LargePartitionLog()
             // These calls fail only when the node stops.
-            while (try? await time.sleep(for: SSTableWatch.interval)) != nil {
+            while await time.tick(SSTableWatch.interval) {
                 if let largest = try? await services.engine.largestPartitions(),
                     let metadata = services.metadata.current
                 {

@@ -59,10 +59,7 @@ struct DiskWatch: Sendable {
 
     private func beginProbes(of path: String, _ activity: DiskActivity) -> any BackgroundWork {
         services.host.background.run("probe the disk", on: services.host.loops[0]) { [host = services.host] in
-            while true {
-                do throws(CancellationError) { try await host.time.sleep(for: DiskWatch.probeInterval) } catch {
-                    return
-                }
+            while await host.time.tick(DiskWatch.probeInterval) {
                 activity.begin()
                 do throws(DiskError) { try await host.disk.syncDirectory(path) } catch {
                     // A disk that fails does not hang, and storage reports the errors of its own operations.
@@ -84,7 +81,7 @@ struct DiskWatch: Sendable {
         while true {
             let peers: [NodeID] = localPeers
             let interval: Duration = peers.isEmpty ? DiskWatch.idleInterval : DiskWatch.interval
-            do throws(CancellationError) { try await services.host.time.sleep(for: interval) } catch { return }
+            guard await services.host.time.tick(interval) else { return }
             for index in watched.indices { watched[index].sample(after: interval) }
             #if PLANTS
             if InjectedBug.isEnabled(.overlookHungDisk) { continue }

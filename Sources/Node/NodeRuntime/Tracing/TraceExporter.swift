@@ -63,8 +63,7 @@ package final class TraceExporter: Sendable {
 
     /// Sends the queued traces once per interval, until an interval passes without any.
     private func send() async {
-        while true {
-            do { try await host.time.sleep(for: TraceExporter.interval) } catch { return }
+        while await host.time.tick(TraceExporter.interval) {
             let (traces, lostCount): ([CompletedTrace], Int) = state.withLock { state in
                 defer { (state.waiting, state.lostCount) = ([], 0) }
                 if state.waiting.isEmpty { state.isSending = false }

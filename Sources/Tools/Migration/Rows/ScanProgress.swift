@@ -36,7 +36,7 @@ final class ScanProgress: Sendable {
         let host: Host = migration.source.host
         let ticker: any BackgroundWork = host.background.run("report progress", on: host.loops[0]) { [self] in
             for second in 1... {
-                guard (try? await host.time.sleep(for: .seconds(1))) != nil else { return }
+                guard await host.time.tick(.seconds(1)) else { return }
                 do {
                     let percent: Int = Int(100 * (try await tick()))
                     if second.isMultiple(of: 5) {

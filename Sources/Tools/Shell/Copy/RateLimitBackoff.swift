@@ -5,7 +5,6 @@ import Synchronization
 /// Retries the requests of one COPY that a rate limit rejects. No part of them was applied, so retries are safe for
 /// counters and lists too.
 final class RateLimitBackoff: Sendable {
-    private static let initialDelay: Duration = .milliseconds(25)
     /// Shorter than a node's one-second burst allowance, so that waiting wastes none of the limit.
     private static let maximumDelay: Duration = .milliseconds(800)
     /// How long all requests may be rejected. A single request may wait longer, because requests compete.
@@ -28,7 +27,7 @@ final class RateLimitBackoff: Sendable {
     func run<Response>(
         until isStopped: () -> Bool = { false }, _ request: () async throws -> Response
     ) async throws -> Response {
-        var delay: Duration = RateLimitBackoff.initialDelay
+        var backoff = Backoff(from: .milliseconds(25), to: RateLimitBackoff.maximumDelay)
         while true {
             do {
                 let response: Response = try await request()
@@ -36,9 +35,8 @@ final class RateLimitBackoff: Sendable {
                 return response
             } catch {
                 guard RateLimitBackoff.isRateLimited(error), recordRejection() else { throw error }
-                try await time.sleep(for: delay)
+                try await backoff.sleep(time)
                 if isStopped() { throw error }
-                delay = min(delay * 2, RateLimitBackoff.maximumDelay)
             }
         }
     }
