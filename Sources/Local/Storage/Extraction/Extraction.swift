@@ -119,11 +119,14 @@ struct Extraction {
     private func collect(below index: Block, height: UInt8, through last: Token, _ groups: inout [Group])
         async throws(StorageError)
     {
-        for entry in Extraction.entries(of: index, through: last)
-        where outputs.contains(where: { $0.wantsSome(entry.tokens) }) {
-            try source.check(entry.location)
+        let wanted: [Entry] = Extraction.entries(of: index, through: last).filter { entry in
+            outputs.contains { $0.wantsSome(entry.tokens) }
+        }
+        for entry in wanted { try source.check(entry.location) }
+        var children = ReadAhead(height > 1 ? wanted.map(\.bytes) : [], of: source, host: host, loop: loop)
+        for entry in wanted {
             if height > 1 {
-                let child: Block = try decode(try await source.readExactly(entry.bytes), at: entry.location.offset)
+                let child: Block = try decode(try await children.next(), at: entry.location.offset)
                 try await collect(below: child, height: height - 1, through: entry.tokens.upperBound, &groups)
                 continue
             }

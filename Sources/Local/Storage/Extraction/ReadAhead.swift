@@ -2,13 +2,16 @@ import Environment
 
 /// Reads parts of an SSTable in order, with several reads in flight.
 struct ReadAhead {
-    private static let windowCount: Int = 4
+    /// The file may be on another node. This fills a link of 50 MB/s with a round trip of 80 ms.
+    private static let windowByteCount: Int = 6 << 20
+    private static let windowCount: Int = 32
 
     private let source: SSTable
     private let host: Host
     private let loop: any Loop
     private var waiting: ArraySlice<Range<Int>>
     private var running: [LoopCall<[UInt8]>] = []
+    private var byteCount: Int = 0
 
     init(_ parts: [Range<Int>], of source: SSTable, host: Host, loop: any Loop) {
         (self.source, self.host, self.loop, self.waiting) = (source, host, loop, parts[...])
@@ -16,13 +19,18 @@ struct ReadAhead {
 
     /// Returns the next part. There must be one.
     mutating func next() async throws(StorageError) -> [UInt8] {
-        while running.count < ReadAhead.windowCount, let part = waiting.popFirst() {
+        while running.count < ReadAhead.windowCount, byteCount < ReadAhead.windowByteCount,
+            let part = waiting.popFirst()
+        {
+            byteCount += part.count
             running.append(
                 LoopCall<[UInt8]>("read blocks", on: loop, of: host) { [source] () throws(StorageError) in
                     try await source.readExactly(part)
                 })
         }
-        return try await running.removeFirst().value()
+        let bytes: [UInt8] = try await running.removeFirst().value()
+        byteCount -= bytes.count
+        return bytes
     }
 }
 
