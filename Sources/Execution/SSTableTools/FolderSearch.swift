@@ -389,10 +389,14 @@ package struct FolderSearch {
         let file = ManifestFile(path: "\(path)/manifest", magic: ShardManifest.magic, disk: disk)
         do {
             guard let bytes = try await file.read() else { return [] }
-            return try ShardManifest(decoding: bytes).tables.filter { !$0.isDropped }.flatMap(\.files).map { file in
-                SSTableFolder.MartletFile(
-                    path: "\(path)/\(SSTableName.file(file.generation))", tokens: file.tokens, stale: file.discarded,
-                    stripe: file.stripe)
+            return try ShardManifest(decoding: bytes).tables.filter { !$0.isDropped }.flatMap { table in
+                // As in a snapshot, these ranges have missed later deletions.
+                let unneeded: TokenRanges = table.states.tokens { !$0.isNeeded }
+                return table.files.map { file in
+                    SSTableFolder.MartletFile(
+                        path: "\(path)/\(SSTableName.file(file.generation))", tokens: file.tokens,
+                        stale: file.discarded.union(unneeded), stripe: file.stripe)
+                }
             }
         } catch {
             throw SSTableToolError("The manifest in \(path) cannot be read: \(error).")
