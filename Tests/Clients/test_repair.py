@@ -1,6 +1,7 @@
 """Repair with real processes, as an operator runs it."""
 
 import collections
+import concurrent.futures
 import json
 import time
 
@@ -171,3 +172,24 @@ def test_a_replica_that_lost_unlogged_counts_does_not_erase_them_on_others(clust
     with cluster.session(3, timeout=30) as session:
         session.execute(increment)
         assert session.execute(SimpleStatement("SELECT n FROM k.c", consistency_level=Level.ALL)).one().n == 21
+
+
+def test_a_paused_repair_of_the_cluster_is_listed_as_a_job_until_it_resumes(cluster):
+    with cluster.session(1, timeout=30) as session:
+        session.execute("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+        session.execute("CREATE TABLE k.t (id int PRIMARY KEY)")
+    nodetool(cluster, "setrepairhours", "22:00-06:00")
+    assert nodetool(cluster, "getrepairhours", number=2).strip() == "22:00-06:00 UTC"
+    nodetool(cluster, "pauserepair")
+    assert "Repair is paused" in nodetool(cluster, "repair", "--status", "--cluster", number=3)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        running = pool.submit(repair, cluster, "--cluster", "k")
+        try:
+            deadline = time.monotonic() + 60
+            while "resumerepair" not in nodetool(cluster, "jobs", number=2):
+                assert not running.done()
+                assert time.monotonic() < deadline
+        finally:
+            nodetool(cluster, "resumerepair", number=3)
+        assert running.result()["state"] == "completed"
+    assert "done" in nodetool(cluster, "jobs", "--all", number=2)

@@ -31,6 +31,7 @@ const unsigned char *_Nonnull martlet_dashboard_js(void) {
 #embed "Pages/dashboard-charts.js" suffix(,)
 #embed "Pages/dashboard-cluster.js" suffix(,)
 #embed "Pages/dashboard-doctor.js" suffix(,)
+#embed "Pages/dashboard-jobs.js" suffix(,)
 #embed "Pages/dashboard-local.js" suffix(,)
 #embed "Pages/dashboard-query.js" suffix(,)
 #embed "Pages/dashboard.js" suffix(,)

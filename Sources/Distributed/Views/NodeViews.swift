@@ -110,6 +110,18 @@ package final class NodeViews: @unchecked Sendable {
     /// Requests a check of a table's views.
     package func noteImport(into table: UUID) { requests.add(.import, in: table) }
 
+    /// How many views have suspects on this node, although no other node would check them after its departure.
+    package func unattendedViewCount() async -> Int {
+        var suspected: Set<UUID> = []
+        for log in registry.suspects.shards { suspected.formUnion(await log.loop.value { Array(log.tables.keys) }) }
+        return await loop.value { [registry, suspected] in
+            registry.entries.count { entry in
+                !suspected.isDisjoint(with: [entry.id, entry.projection.base.id])
+                    && entry.basis?.members.contains(registry.node.services.local) == false
+            }
+        }
+    }
+
     /// Ordered by keyspace and name.
     package func statuses() async -> [ViewStatus] {
         if await loop.value({ [registry] in registry.entries.isEmpty }) { return [] }
@@ -216,7 +228,7 @@ package final class NodeViews: @unchecked Sendable {
         ticker = registry.host.background.run("maintain views", on: loop) { [self] in
             defer { ticker = nil }
             while hasWork {
-                do { try await registry.host.time.sleep(for: NodeViews.tick) } catch { return }
+                guard await registry.host.time.tick(NodeViews.tick) else { return }
                 checker.triggers.collect()
                 checker.start()
                 suspectChecker.start()

@@ -18,12 +18,25 @@ public final class Host: Sendable {
     public let objects: (any ObjectService)?
     /// Nil where nothing is encrypted at rest.
     public let cryptography: (any Cryptography)?
+    /// The part of the background work that operators see.
+    package let jobs: JobList
 
-    public init(
+    public convenience init(
         time: any TimeSource, entropy: any Entropy, disk: any Disk, network: any Network, background: any Background,
         loops: [any Loop], passwords: (any PasswordHashing)? = nil, objects: (any ObjectService)? = nil,
         cryptography: (any Cryptography)? = nil
     ) {
+        self.init(
+            time: time, entropy: entropy, disk: disk, network: network, background: background, loops: loops,
+            passwords: passwords, objects: objects, cryptography: cryptography, jobs: JobList())
+    }
+
+    private init(
+        time: any TimeSource, entropy: any Entropy, disk: any Disk, network: any Network, background: any Background,
+        loops: [any Loop], passwords: (any PasswordHashing)?, objects: (any ObjectService)?,
+        cryptography: (any Cryptography)?, jobs: JobList
+    ) {
+        self.jobs = jobs
         self.cryptography = cryptography
         self.time = time
         self.entropy = entropy
@@ -38,7 +51,7 @@ public final class Host: Sendable {
     package func replacing(disk: (any Disk)? = nil, network: (any Network)? = nil) -> Host {
         Host(
             time: time, entropy: entropy, disk: disk ?? self.disk, network: network ?? self.network,
-            background: background, loops: loops, passwords: passwords, objects: objects, cryptography: cryptography)
+            background: background, loops: loops, passwords: passwords, objects: objects, cryptography: cryptography,
+            jobs: jobs)
     }
-
 }

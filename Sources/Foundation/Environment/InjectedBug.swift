@@ -71,6 +71,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case overlookHungDisk = "overlook-hung-disk"
     case backlogHoldsWindow = "backlog-holds-window"
     case pendingRaisesQuorum = "pending-raises-quorum"
+    case sumsOmitTail = "sums-omit-tail"
     case losePostingLists = "lose-posting-lists"
     case rankingSkipsTooMuch = "ranking-skips-too-much"
     case rankingTrustsIndex = "ranking-trusts-index"
@@ -176,6 +177,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .overlookHungDisk: "a node does not notice that its own disk is slow or hangs"
         case .backlogHoldsWindow: "an acknowledged write stays in the window until its last replica has answered"
         case .pendingRaisesQuorum: "each pending replica raises the number of responses that a write needs"
+        case .sumsOmitTail: "repair does not compare the rows after the last segment of a wide partition"
         }
     }
 }

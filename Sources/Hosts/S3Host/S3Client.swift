@@ -5,7 +5,6 @@ import SystemHost
 /// Signs, sends and retries the requests for one bucket.
 struct S3Client: Sendable {
     private static let attemptLimit: Int = 5
-    private static let firstBackoffMilliseconds: UInt64 = 200
     private static let reasonByteLimit: Int = 600
 
     let service: S3Service
@@ -19,6 +18,7 @@ struct S3Client: Sendable {
     ) async throws(ObjectStoreError) -> Value {
         let cancellation: HTTPTransfer.Cancellation = HTTPTransfer.Cancellation()
         var attemptCount: Int = 0
+        var backoff = Backoff(from: .milliseconds(400), to: .seconds(10), jitter: service.entropy)
         while !Task.isCancelled {
             let result: Result<Value, AttemptFailure> = await withTaskCancellationHandler {
                 await service.threads.run {
@@ -32,10 +32,7 @@ struct S3Client: Sendable {
             case .success(let value): return value
             case .failure(let failure) where failure.kind == .permanent || attemptCount == Self.attemptLimit:
                 throw Task.isCancelled ? .cancelled : error(failure, of: request)
-            case .failure:
-                let backoff: UInt64 = Self.firstBackoffMilliseconds << (attemptCount - 1)
-                let jitter: UInt64 = service.entropy.next() % backoff
-                do { try await service.time.sleep(for: .milliseconds(backoff + jitter)) } catch { throw .cancelled }
+            case .failure: guard await service.time.tick(backoff.next()) else { throw .cancelled }
             }
         }
         throw .cancelled

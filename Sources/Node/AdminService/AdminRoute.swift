@@ -1,5 +1,6 @@
 package import AdminProtocol
 package import DataModel
+package import Environment
 import Query
 
 /// The handler for one method and path of the admin port.
@@ -60,10 +61,10 @@ package struct AdminRoute: Sendable {
     /// finally the outcome; with `wait=false` it is only the first line. The operation continues if the connection
     /// closes.
     static func work(
-        _ path: String, _ begin: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> Operation
+        _ path: String, _ begin: @escaping @Sendable (HTTPRequest) async throws(AdminFailure) -> Job
     ) -> AdminRoute {
         AdminRoute(.post, path) { (request) throws(AdminFailure) in
-            let operation: Operation = try await begin(request)
+            let operation: Job = try await begin(request)
             if request.parameter("wait") == "false" { return .json(await operation.currentReport().json) }
             return .operation(operation)
         }
@@ -77,7 +78,7 @@ package enum AdminResponse: Sendable {
     /// The HTML page of the dashboard.
     case page([UInt8])
     /// A stream of progress lines. `filter` removes what the caller may not see.
-    case operation(Operation, filter: @Sendable (JSONValue) -> JSONValue = { $0 })
+    case operation(Job, filter: @Sendable (JSONValue) -> JSONValue = { $0 })
     case failure(status: Int, reason: String)
 }
 

@@ -212,10 +212,10 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
     private static let chunkByteCount = 64 << 10
 
     /// Streams progress until the operation finishes or the client disconnects.
-    private func streamProgress(_ operation: Operation, _ filter: @Sendable (JSONValue) -> JSONValue) async {
+    private func streamProgress(_ operation: Job, _ filter: @Sendable (JSONValue) -> JSONValue) async {
         loop.execute { [self] in write(HTTPResponse.streamHead(contentType: HTTPResponse.lineStreamType), isLast: false)
         }
-        var pollInterval: Duration = .milliseconds(2)
+        var backoff = Backoff(from: .milliseconds(2), to: AdminConnection.lineInterval)
         var sinceLastLine: Duration = .zero
         while state == .answering {
             let report: OperationReport = await operation.currentReport()
@@ -225,12 +225,9 @@ final class AdminConnection: ConnectionHandler, @unchecked Sendable {
                 let line: [UInt8] = Array((filter(report.json).compactText + "\n").utf8)
                 loop.execute { [self] in write(line, isLast: isLast) }
             }
-            if isLast { return }
-            do throws(CancellationError) {
-                try await registry.time.sleep(for: pollInterval)
-            } catch { return }
-            sinceLastLine += pollInterval
-            pollInterval = min(pollInterval * 2, AdminConnection.lineInterval)
+            let delay: Duration = backoff.next()
+            guard !isLast, await registry.time.tick(delay) else { return }
+            sinceLastLine += delay
         }
     }
 

@@ -32,6 +32,9 @@ final class LiveAdministration: NodeAdministration {
     private let lifecycle = NodeLifecycle()
     private let logs: DeferredLog
     private let doctor: DoctorRoutes
+    private let jobs: JobRoutes
+    private let repairPolicy: RepairPolicyRoutes
+    private let rebalance: RebalanceRoutes
 
     init(_ configuration: NodeConfiguration, _ host: Host, memory: MemoryProbe?, cpu: CPUProbe?) {
         let time: any TimeSource = host.time
@@ -39,8 +42,10 @@ final class LiveAdministration: NodeAdministration {
         self.settings = LiveSettings(configuration)
         self.logs = DeferredLog(time)
         let operations = Operations(host: host) { [logs] in logs.current.addresses.annotated($0) }
-        let uptime = Uptime(time)
-        let draining = DrainState()
+        let reports = ClusterReports(source: ServiceSource(lifecycle) { $0 })
+        self.jobs = JobRoutes(reports: reports, operations: operations)
+        self.repairPolicy = RepairPolicyRoutes(reports: reports)
+        let (uptime, draining): (Uptime, DrainState) = (Uptime(time), DrainState())
         let coverage = RepairCoverage(lifecycle)
         let tableRoutes = TableRoutes(lifecycle, time: time, coverage: coverage)
         let statistics = NodeStatistics(lifecycle, settings: settings, tableRoutes: tableRoutes)
@@ -48,6 +53,7 @@ final class LiveAdministration: NodeAdministration {
         let hints = HintRoutes(lifecycle, settings: settingRoutes)
         let cluster = ClusterStatus(lifecycle)
         let membership = MembershipRoutes(lifecycle, operations: operations, draining: draining)
+        self.rebalance = RebalanceRoutes(reports: reports, operations: operations, draining: draining)
         let repairs = RepairRoutes(lifecycle, operations: operations, settings: settingRoutes)
         let audit = AuditRoutes(lifecycle, settings: settings)
         self.nodeStatus = NodeStatus(
@@ -56,13 +62,11 @@ final class LiveAdministration: NodeAdministration {
         self.history = HistoryStore(time: time, uptime: uptime)
         self.sampler = MetricSampler(statistics: statistics, coverage: coverage, memory: memory, cpu: cpu)
         self.doctor = DoctorRoutes(lifecycle, settings: settings, history: history, draining: draining)
-        self.clusterStatus = cluster
         self.stopAdvisor = StopAdvisor(lifecycle, time: time, draining: draining)
-        self.handoffControl = hints
-        self.auditor = audit
+        (self.clusterStatus, self.handoffControl, self.auditor) = (cluster, hints, audit)
         self.views = SystemViewRows(
             lifecycle, time: time, uptime: uptime, logs: logs, statistics: statistics, tableRoutes: tableRoutes,
-            hints: hints, cluster: cluster, repairs: repairs)
+            hints: hints, cluster: cluster, repairs: repairs, jobs: jobs)
         self.snapshots = SnapshotRoutes(
             lifecycle, time: time, links: SnapshotLinker(settings, on: host), operations: operations, logs: logs)
         let groups: [[AdminRoute]] = [
@@ -73,7 +77,7 @@ final class LiveAdministration: NodeAdministration {
             ImportRoutes(lifecycle, operations: operations, draining: draining).routes,
             MaterializedViewRoutes(lifecycle, operations: operations).routes,
             BackupRoutes(lifecycle, time: time, operations: operations).routes,
-            settingRoutes.routes, doctor.routes,
+            settingRoutes.routes, doctor.routes, jobs.routes, repairPolicy.routes, rebalance.routes,
             SwitchRoutes(
                 lifecycle, settings: settings, operations: operations, certificates: certificates, draining: draining
             ).routes,
@@ -103,6 +107,13 @@ final class LiveAdministration: NodeAdministration {
         try await CompactionHistory.record(of: services)
         lifecycle.started(services)
         doctor.serve(services.messages.service)
+        ClusterReports.serve(
+            services.messages.service,
+            [
+                "jobs": jobs.ownJobs, "stop": jobs.stopOwnJob,
+                "repair": { [repairPolicy] _ in try await repairPolicy.ownTables() },
+                "sizes": { [rebalance] _ in try await rebalance.ownSizes() },
+            ])
     }
 
     func annotated(_ reason: String) -> String { logs.current.addresses.annotated(reason) }

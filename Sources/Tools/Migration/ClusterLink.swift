@@ -87,6 +87,7 @@ package struct ClusterLink: Sendable {
     func retrying<Value>(_ request: () async throws -> Value) async throws -> Value {
         let start: UInt64 = host.time.monotonicNanoseconds
         var attemptCount: Int = 0
+        var backoff = Backoff(from: .milliseconds(200), to: .milliseconds(6_400), jitter: host.entropy)
         while true {
             do { return try await request() } catch let error where FeedSource.isTransient(error) {
                 let cause: String = "the \(name) fails: \(MigrationFailure(error))"
@@ -95,8 +96,7 @@ package struct ClusterLink: Sendable {
                 }
                 attemptCount += 1
                 if attemptCount == 4 { notify("Retrying for two minutes, because \(cause)") }
-                try await host.time.sleep(
-                    for: .milliseconds((50 + host.entropy.next() % 50) << UInt64(min(attemptCount, 6))))
+                try await backoff.sleep(host.time)
             }
         }
     }

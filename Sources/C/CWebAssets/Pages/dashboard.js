@@ -90,4 +90,5 @@ poll(refreshHistory, sampleSeconds);
 poll(refreshDoctor, 15);
 poll(showTables, 10);
 poll(showBackups, 5);
+poll(showJobs, 5);
 poll(showHealth, 1);

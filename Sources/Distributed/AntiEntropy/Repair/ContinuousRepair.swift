@@ -6,12 +6,14 @@ import Primitives
 import Synchronization
 
 /// Repairs all ranges continuously in the background. Each node repairs the ranges of which it is the first live
-/// replica, and those in which it knows that writes were missed.
+/// replica, and tells the other nodes of writes that it knows were missed in theirs.
 ///
-///     tick ─▶ candidates ─▶ RepairSchedule ─▶ RepairSession ─▶ watermark raised, missed-write marks cleared
+///     tick ─▶ RepairQueue ─▶ RepairSession ─▶ watermarks raised, missed-write marks cleared
 ///
-/// It repairs one range at a time. Data that is unchanged since the last repair is not read again.
-package final class ContinuousRepair: Sendable {
+/// It runs one session at a time. Data that is unchanged since the last repair is not read again.
+///
+/// `Sendable` is unchecked because all state outside `shared` is confined to loop 0.
+package final class ContinuousRepair: @unchecked Sendable {
     package struct Options: Sendable, Hashable {
         /// `continuous_repair`.
         package var isEnabled = true
@@ -35,6 +37,7 @@ package final class ContinuousRepair: Sendable {
         package var tables: @Sendable () -> [RepairTable]
         /// Returns the current topology, or nil before the node has one.
         package var topology: @Sendable () -> Topology?
+        package var policy: @Sendable () -> RepairPolicy = { RepairPolicy() }
 
         package init(
             host: Host, local: NodeID, messenger: any Messenger, liveness: Liveness, watermarks: RepairWatermarks,
@@ -49,6 +52,12 @@ package final class ContinuousRepair: Sendable {
             self.missed = missed
             self.tables = tables
             self.topology = topology
+        }
+
+        func isPossible(_ target: RepairTarget) -> Bool { target.replicas.allSatisfy(liveness.isAlive) }
+
+        func isMissed(_ target: RepairTarget) -> Bool {
+            target.range.tokens.map { missed.contains(target.table.id, $0) } ?? false
         }
     }
 
@@ -66,62 +75,58 @@ package final class ContinuousRepair: Sendable {
 
     private struct Shared {
         var isEnabled: Bool
-        var windowSeconds: Int64
         var counters = Counters()
-        var running: RepairTarget?
+        var running: [UUID: [RingRange]] = [:]
         var cancellation: RepairCancellation?
-        /// The earliest time, in seconds, at which each range may be retried.
-        var notBefore: [RangeKey: Int64] = [:]
-        /// When an attempt last ended without verifying a range, within the last window.
-        var failedAtSeconds: [RangeKey: Int64] = [:]
-        var work: (any BackgroundWork)?
+        var work: [any BackgroundWork] = []
     }
 
-    private struct RangeKey: Hashable {
-        var table: UUID
-        var range: RingRange
-    }
-
-    /// The retry delay for a range that failed.
-    private static let retrySeconds: Int64 = 60
-    /// The delay before repairing a range again in which writes were missed during its repair.
-    private static let missedRetrySeconds: Int64 = 10
+    /// The response to a report of missed writes if this node would not repair them.
+    package static let notRunning = Refusal(code: RepairReplica.failureCode, reason: "Continuous repair is off there")
+    /// The ranges that are due within this time share a session.
+    private static let sessionSeconds: Double = 60
+    /// The pause after a session, and for each of its missed ranges. It keeps empty tables from taking a whole core.
+    private static let sessionPause: Duration = .milliseconds(50)
+    private static let rangePause: Duration = .milliseconds(2)
 
     let services: Services
     let startedAtSeconds: Int64
-    private let cuts = RepairFlushTimes()
+    package let windowSeconds: Int64
     private let tick: Duration
     private let shared: Mutex<Shared>
+    private let cuts = RepairFlushTimes()
+    private let attempts = RepairAttempts()
+    private let reports: MissedReports
+    private var lastQueue: RepairQueue?
+    private var size = RepairSessionSize(limit: RepairQueue.limit)
+    /// When the last scheduled session ended, and how many ranges it had.
+    private var lastScheduled: (nanoseconds: UInt64, rangeCount: Int) = (0, 0)
 
     package init(_ services: Services, _ options: Options = Options()) {
         self.services = services
         self.startedAtSeconds = services.host.time.wallSeconds
+        self.windowSeconds = max(1, options.window.components.seconds)
         self.tick = options.tick
-        self.shared = Mutex(
-            Shared(isEnabled: options.isEnabled, windowSeconds: ContinuousRepair.seconds(options.window)))
+        self.reports = MissedReports(services)
+        self.shared = Mutex(Shared(isEnabled: options.isEnabled))
     }
-
-    private static func seconds(_ duration: Duration) -> Int64 { max(1, duration.components.seconds) }
 
     // MARK: Lifecycle and settings
 
-    /// Starts the background task. Called once, after the node has loaded its schema.
+    /// Starts the background tasks. Called once, after the node has loaded its schema.
     package func start() {
-        let started: any BackgroundWork = services.host.background.run("continuous repair", on: services.host.loops[0])
-        {
-            [self] in await run()
-        }
+        let host: Host = services.host
+        let started: [any BackgroundWork] = [
+            host.periodically("report missed writes", every: tick * 0.8) { [self] in await report() },
+            host.background.run("continuous repair", on: host.loops[0]) { [self] in await run() },
+        ]
         shared.withLock { $0.work = started }
     }
 
-    /// Stops the task without waiting for outstanding requests, because slow peers must not delay the shutdown.
+    /// Stops the tasks without waiting for outstanding requests, because slow peers must not delay the shutdown.
     package func stop() async {
-        let running = shared.withLock { shared in
-            shared.isEnabled = false
-            shared.cancellation?.cancel()
-            return shared.work
-        }
-        running?.cancel()
+        setEnabled(false)
+        for work in shared.withLock(\.work) { work.cancel() }
         await save()
     }
 
@@ -133,311 +138,162 @@ package final class ContinuousRepair: Sendable {
     }
 
     package var isEnabled: Bool { shared.withLock(\.isEnabled) }
-    package var windowSeconds: Int64 { shared.withLock(\.windowSeconds) }
     package var counters: Counters { shared.withLock(\.counters) }
-    var running: RepairTarget? { shared.withLock(\.running) }
+    var running: [UUID: [RingRange]] { shared.withLock(\.running) }
+
+    /// Nil while there is no topology or repair is off. The topology is read even then: that keeps the watermarks in
+    /// step with the ring.
+    private var queue: RepairQueue? {
+        guard let topology = services.topology(), isEnabled else { return nil }
+        if lastQueue?.ring.topology !== topology { lastQueue = RepairQueue(topology, services, attempts) }
+        return lastQueue
+    }
+
+    /// Handles another node's report of missed writes. On loop 0.
+    package func receiveMissed(_ body: [UInt8]) async throws -> [UInt8] {
+        guard let queue else { throw ContinuousRepair.notRunning }
+        return try await reports.receive(body, queue.ring)
+    }
+
+    private func report() async {
+        if services.policy().isPaused { return shared.withLock { $0.cancellation?.cancel() } }
+        if let queue, !services.missed.isEmpty { await reports.send(queue.ring) }
+    }
+
+    /// Returns false if the task is canceled. A report ends a long wait, so that reporting and repairing together take no
+    /// more than one tick.
+    private func rest(_ duration: Duration) async -> Bool {
+        let (time, end): (any TimeSource, Deadline) = (services.host.time, Deadline(duration, services.host.time))
+        repeat {
+            guard await time.tick(min(tick / 5, end.remaining(time))) else { return false }
+        } while !end.hasPassed(time) && !(reports.hasNewMarks && duration == tick)
+        reports.hasNewMarks = false
+        return true
+    }
 
     private func run() async {
-        var lastEndNanoseconds: UInt64?
+        let time: any TimeSource = services.host.time
         // The jitter keeps nodes that started together from repairing at the same time.
-        let jitter: Double = Double(services.host.entropy.next() >> 11) * 0x1p-53
-        var wait: Duration = tick * (0.5 + jitter)
-        var round = Round()
-        var plans = Plans()
-        var missed = MissedQueue()
-        var nextSave = Deadline(.zero, services.host.time)
-        var wasMissed: Bool = false
-        while true {
-            do throws(CancellationError) {
-                try await services.host.time.sleep(for: wait)
-            } catch { return }
+        var wait: Duration = tick * (0.5 + Double(services.host.entropy.next() >> 11) * 0x1p-53)
+        var nextSave = Deadline(.zero, time)
+        while await rest(wait) {
             wait = tick
-            if nextSave.hasPassed(services.host.time) {
-                nextSave = Deadline(tick, services.host.time)
+            if nextSave.hasPassed(time) {
+                nextSave = Deadline(tick, time)
                 for table in services.tables() {
-                    services.watermarks.forgetFuture(of: table.id, nowSeconds: services.host.time.wallSeconds)
+                    services.watermarks.forgetFuture(of: table.id, nowSeconds: time.wallSeconds)
+                    await Task.yield()
                 }
-                await save()
-                // Ranges that were marked since the last tick get their turn.
-                missed.candidates = []
+                await save(isPeriodic: true)
+                lastQueue?.reviewMissed()
             }
-            // The topology is read even when disabled: that keeps the watermarks in step with the ring.
-            guard let topology = services.topology(), isEnabled else { continue }
-            if plans.topology !== topology {
-                plans = Plans(topology: topology)
-                missed.candidates = []
+            guard let queue, !services.policy().isPaused else { continue }
+            // Missed ranges may never run out, so scheduled ranges get a turn after each session.
+            let missed: [RepairTarget] = await queue.takeMissed(rangeCount, isOwn: reports.standsIn)
+            if !missed.isEmpty {
+                wait = ContinuousRepair.sessionPause + ContinuousRepair.rangePause * (await verify(missed, cuts))
             }
-            let now: UInt64 = services.host.time.monotonicNanoseconds
-            let seconds: Int64 = services.host.time.wallSeconds
-            let schedule = RepairSchedule(windowSeconds: windowSeconds)
-            if wasMissed {
-                // Missed ranges may never run out, so a scheduled range that is due goes between two of them.
-                wasMissed = false
-                wait = .milliseconds(50)
-            } else if let target = nextMissed(&missed, &plans, schedule) {
-                await verify(target, cuts)
-                wasMissed = true
-                wait = .milliseconds(50)
-                continue
-            }
-            if !round.isFresh(topology, now) {
-                do { round = try await makeRound(&plans, schedule) } catch { return }
-                guard isEnabled, services.topology() === topology else { continue }
-            }
-            let gap = UInt64(schedule.gapSeconds(candidateCount: round.candidateCount) * 1e9)
-            guard lastEndNanoseconds.map({ now &- $0 >= gap }) ?? true else { continue }
-            round.refresh { isPossible($0) }
-            guard let index = schedule.next(round.oldest, nowSeconds: seconds, isPaced: true) else { continue }
-            await verify(round.oldest.remove(at: index).target)
-            lastEndNanoseconds = services.host.time.monotonicNanoseconds
-            if gap < 1_000_000_000 { wait = .milliseconds(100) }
+            if let pause = await verifyScheduled(queue) { wait = min(wait, pause) }
+            shared.withLock { $0.counters.rangesExamined += exchange(&queue.examinedCount, with: 0) }
         }
     }
 
+    private var rangeCount: Int { size.rangeCount(over: services.messenger) }
+
+    /// Returns the time until the next scheduled session, or nil if no range is due.
+    private func verifyScheduled(_ queue: RepairQueue) async -> Duration? {
+        let time: any TimeSource = services.host.time
+        let schedule = RepairSchedule(
+            windowSeconds: windowSeconds, hours: services.policy().hours, nowSeconds: time.wallSeconds)
+        do { try await queue.refillDue(schedule, startedAtSeconds: startedAtSeconds) } catch { return nil }
+        let gap: Double = schedule.gapSeconds(candidateCount: queue.ownCount)
+        let elapsed = Double(time.monotonicNanoseconds &- lastScheduled.nanoseconds) / 1e9
+        guard self.queue === queue, !services.policy().isPaused else { return nil }
+        let remaining: Double = gap * Double(lastScheduled.rangeCount) - elapsed
+        if remaining > 0.001 { return .seconds(remaining) }
+        let share: Double = min(ContinuousRepair.sessionSeconds, Double(windowSeconds) / 16) / gap
+        let targets: [RepairTarget] = queue.takeDue(max(1, Int(min(Double(rangeCount), share))), schedule)
+        if targets.isEmpty { return nil }
+        let count: Int = await verify(targets, targets.count > 1 ? cuts : nil)
+        lastScheduled = (time.monotonicNanoseconds, count)
+        return max(ContinuousRepair.sessionPause, .seconds(gap * Double(count)))
+    }
+
     /// Persists the watermarks and missed-write marks.
-    private func save() async {
+    private func save(isPeriodic: Bool = false) async {
+        services.missed.spread(over: services.tables().map(\.id))
         do throws(MetadataError) {
-            try await services.watermarks.save()
+            if isPeriodic {
+                try await services.watermarks.savePeriodically()
+            } else {
+                try await services.watermarks.save()
+            }
             try await services.missed.save()
         } catch {
             // Retry at the next tick. Until then, a restart only means that tombstones are kept longer.
         }
     }
 
-    // MARK: Choosing
-
-    /// The ranges that are due, least recently verified first. They are cached, because many tables make too many
-    /// ranges to scan on every tick.
-    private struct Round {
-        private static let lifetimeNanoseconds: UInt64 = 60_000_000_000
-        static let limit = 256
-
-        var topology: Topology?
-        var createdAtNanoseconds: UInt64 = 0
-        var candidateCount = 0
-        var isTruncated = false
-        var oldest: [RepairSchedule.Candidate] = []
-
-        func isFresh(_ current: Topology, _ now: UInt64) -> Bool {
-            topology === current && now &- createdAtNanoseconds < Round.lifetimeNanoseconds
-                && !(oldest.isEmpty && isTruncated)
-        }
-
-        /// Whether no further range could displace one of `oldest`.
-        func isSettled(_ schedule: RepairSchedule) -> Bool {
-            isTruncated && oldest.last.map { $0.isPossible && schedule.rank(of: $0) == TokenTimeMap.never } == true
-        }
-
-        mutating func keepOldest(_ schedule: RepairSchedule) {
-            // Ranges that wait for a node become the oldest, and must not fill the round.
-            oldest.sort { left, right in
-                left.isPossible != right.isPossible
-                    ? left.isPossible : schedule.rank(of: left) < schedule.rank(of: right)
-            }
-            guard oldest.count > Round.limit else { return }
-            isTruncated = true
-            oldest.removeLast(oldest.count - Round.limit)
-        }
-
-        mutating func refresh(_ isPossible: (RepairTarget) -> Bool) {
-            for index in oldest.indices { oldest[index].isPossible = isPossible(oldest[index].target) }
-        }
-    }
-
-    private func isPossible(_ target: RepairTarget) -> Bool {
-        target.replicas.allSatisfy { services.liveness.isAlive($0) }
-    }
-
-    private func makeRound(_ plans: inout Plans, _ schedule: RepairSchedule) async throws(CancellationError) -> Round {
-        let seconds: Int64 = services.host.time.wallSeconds
-        let tables: [RepairTable] = services.tables()
-        let ids: Set<UUID> = Set(tables.map(\.id))
-        services.watermarks.keep(only: ids)
-        services.missed.keep(only: ids)
-        let window: ClosedRange<Int64> = (seconds - schedule.windowSeconds)...seconds
-        shared.withLock { shared in shared.failedAtSeconds = shared.failedAtSeconds.filter { window.contains($0.value) }
-        }
-        var round = Round(topology: plans.topology, createdAtNanoseconds: services.host.time.monotonicNanoseconds)
-        var ownRanges: [Plans.Key: [RepairTarget]] = [:]
-        var examinedCount: Int = 0
-        var isSettled: Bool = false
-        for table in tables {
-            let key: Plans.Key = plans.key(of: table)
-            let own: [RepairTarget] =
-                ownRanges[key]
-                ?? plans.ranges(like: table).filter {
-                    $0.replicas.first(where: services.liveness.isAlive) == services.local
-                }
-            ownRanges[key] = own
-            round.candidateCount += own.count
-            if isSettled { continue }
-            for target in own {
-                let found: RepairSchedule.Candidate = candidate(target.part(target.range, of: table), isMissed: false)
-                if schedule.isDue(found.verifiedAtSeconds, seconds) { round.oldest.append(found) }
-            }
-            examinedCount += own.count
-            guard examinedCount > Round.limit else { continue }
-            examinedCount = 0
-            round.keepOldest(schedule)
-            isSettled = round.isSettled(schedule)
-            // This loop also serves clients.
-            try await services.host.time.sleep(for: .milliseconds(1))
-        }
-        round.keepOldest(schedule)
-        return round
-    }
-
-    /// Caches the ranges of a topology. Planning visits the whole ring, and depends only on a table's placement.
-    private struct Plans {
-        /// Identifies a placement. The replication in the schema does not, because it takes effect after streaming.
-        struct Key: Hashable {
-            let effectiveStrategy: ReplicationStrategy?
-            let replicationChange: UUID?
-        }
-
-        var topology: Topology?
-        var targets: [Key: [RepairTarget]] = [:]
-
-        func key(of table: RepairTable) -> Key {
-            // A keyspace without a valid placement has no ranges.
-            let placement: Placement? = try? topology?.placement(
-                forKeyspace: table.keyspace, replication: table.replication)
-            let change: RingChange? = topology?.changes.first { $0.target?.keyspace == table.keyspace }
-            return Key(effectiveStrategy: placement?.strategy, replicationChange: change?.id)
-        }
-
-        /// Returns the ranges, in token order, of some table with the same placement.
-        mutating func ranges(like table: RepairTable) -> [RepairTarget] {
-            let key: Key = key(of: table)
-            if let known = targets[key] { return known }
-            let planned: [RepairTarget] = topology.map { ContinuousRepair.ranges(of: table, $0) } ?? []
-            targets[key] = planned
-            return planned
-        }
-    }
-
-    /// The next ranges with missed writes. A crash marks every range of every table, so the tables take turns to fill it.
-    private struct MissedQueue {
-        /// No further table is examined once this many ranges are ready.
-        static let limit: Int = 256
-
-        var candidates: [RepairSchedule.Candidate] = []
-        var nextTableIndex: Int = 0
-    }
-
-    /// Returns the next subrange in which this node knows that writes were missed.
-    private func nextMissed(_ queue: inout MissedQueue, _ plans: inout Plans, _ schedule: RepairSchedule)
-        -> RepairTarget?
-    {
-        for mustRefill in [false, true] {
-            if mustRefill { refill(&queue, &plans, schedule) }
-            while let index = schedule.next(
-                queue.candidates, nowSeconds: services.host.time.wallSeconds, isPaced: false)
-            {
-                let target: RepairTarget = queue.candidates.remove(at: index).target
-                if isPossible(target), isMissed(target) { return target }
-            }
-        }
-        return nil
-    }
-
-    private func isMissed(_ target: RepairTarget) -> Bool {
-        target.range.tokens.map { services.missed.contains(target.table.id, $0) } ?? false
-    }
-
-    private func refill(_ queue: inout MissedQueue, _ plans: inout Plans, _ schedule: RepairSchedule) {
-        queue.candidates = []
-        if services.missed.isEmpty { return }
-        let tables: [RepairTable] = services.tables()
-        services.missed.spread(over: tables.map(\.id))
-        let seconds: Int64 = services.host.time.wallSeconds
-        let firstIndex: Int = queue.nextTableIndex
-        var possibleRanges: [Plans.Key: [RepairTarget]] = [:]
-        var deferred: [RepairSchedule.Candidate] = []
-        for offset in tables.indices where queue.candidates.count < MissedQueue.limit {
-            let index: Int = (firstIndex + offset) % tables.count
-            let table: RepairTable = tables[index]
-            queue.nextTableIndex = index + 1
-            let runs: [ClosedRange<Token>] = services.missed.tokens(of: table.id)
-            if runs.isEmpty { continue }
-            let key: Plans.Key = plans.key(of: table)
-            let possible: [RepairTarget] = possibleRanges[key] ?? plans.ranges(like: table).filter(isPossible)
-            possibleRanges[key] = possible
-            for target in runs.flatMap({ possible.parts(in: $0, of: table) }) {
-                let found: RepairSchedule.Candidate = candidate(target, isMissed: true)
-                if found.notBeforeSeconds > seconds { continue }
-                if found.isDeferred { deferred.append(found) } else { queue.candidates.append(found) }
-            }
-        }
-        if queue.candidates.isEmpty { queue.candidates = deferred }
-        queue.candidates.sort { schedule.rank(of: $0) < schedule.rank(of: $1) }
-        queue.candidates.removeLast(max(0, queue.candidates.count - MissedQueue.limit))
-    }
-
-    private func candidate(_ target: RepairTarget, isMissed: Bool) -> RepairSchedule.Candidate {
-        let verified: Int64 = services.watermarks.verifiedAt(
-            target.table, range: target.range, nowSeconds: services.host.time.wallSeconds)
-        let key = RangeKey(table: target.table.id, range: target.range)
-        var candidate: RepairSchedule.Candidate = RepairSchedule.Candidate(
-            target: target, verifiedAtSeconds: verified, isMissed: isMissed,
-            isPossible: isPossible(target), notBeforeSeconds: shared.withLock { $0.notBefore[key] } ?? .min)
-        candidate.failedAtSeconds = shared.withLock { $0.failedAtSeconds[key] }
-        shared.withLock { $0.counters.rangesExamined += 1 }
-        return candidate
-    }
-
-    /// The ranges of a table that have several replicas.
-    static func ranges(of table: RepairTable, _ topology: Topology) -> [RepairTarget] {
-        do throws(RepairRefusal) {
-            return try RepairPlan(everythingOf: table, topology: topology).targets
-        } catch {
-            return []
-        }
-    }
-
     // MARK: Verifying
 
+    /// Returns how many ranges the session has ended. The others return with the next refill of the queue.
+    ///
     /// - Parameter cuts: lets ranges that are repaired in quick succession share a flush.
-    private func verify(_ target: RepairTarget, _ cuts: RepairFlushTimes? = nil) async {
+    private func verify(_ targets: [RepairTarget], _ cuts: RepairFlushTimes?) async -> Int {
+        let names: Set<String> = Set(targets.map { "\($0.table.keyspace).\($0.table.name)" })
+        let subject: String = names.count == 1 ? names.joined() : "\(names.count) tables"
+        let job: Job = services.host.startJob("continuous repair", of: subject) { [self] job in
+            job.end(.done, result: await verify(targets, cuts, job))
+        }
+        await job.wait()
+        return job.status.result as? Int ?? 0
+    }
+
+    private func verify(_ targets: [RepairTarget], _ cuts: RepairFlushTimes?, _ job: Job) async -> Int {
         let cancellation = RepairCancellation()
+        guard isEnabled else { return 0 }
+        job.note(done: 0, of: targets.count, unit: "ranges")
         shared.withLock { shared in
-            shared.running = target
+            shared.running = Dictionary(grouping: targets, by: \.table.id).mapValues { $0.map(\.range) }
             shared.cancellation = cancellation
         }
         let session = RepairSession(
-            target, RepairStrategy(), local: services.local, messenger: services.messenger, host: services.host,
-            loop: services.host.loops[0], cuts: cuts, cancellation: cancellation
-        ) { [self] counts, _ in shared.withLock { $0.counters.counts.add(counts) } }
-        var failure: RepairFailure?
-        var cut: Int64?
-        do throws(RepairFailure) {
-            cut = try await session.run()
-            if let cut, let tokens = target.range.tokens {
-                services.missed.clear(target.table.id, tokens, cutAtSeconds: cut)
-            }
-        } catch { failure = error }
-        let now: Int64 = services.host.time.wallSeconds
-        // A write that was marked a moment ago may have been missed after the cut.
-        let isStillMissed: Bool = isMissed(target)
-        shared.withLock { shared in
-            shared.running = nil
-            shared.cancellation = nil
-            let key = RangeKey(table: target.table.id, range: target.range)
-            shared.notBefore = shared.notBefore.filter { $0.value > now }
-            if cut == nil { shared.failedAtSeconds[key] = now }
-            if let failure {
-                shared.counters.rangesFailed += 1
-                shared.counters.lastFailure = failure.description
-                shared.notBefore[key] = now + ContinuousRepair.retrySeconds
-            } else {
-                shared.counters.rangesVerified += 1
-                // No cut means that the range's owners are changing, so its watermark is unchanged.
-                if cut == nil {
-                    shared.notBefore[key] = now + ContinuousRepair.retrySeconds
-                } else {
-                    shared.notBefore[key] = isStillMissed ? now + ContinuousRepair.missedRetrySeconds : nil
-                }
+            targets, RepairStrategy(), messenger: services.messenger, host: services.host, cuts: cuts,
+            cancellation: cancellation)
+        session.progress = { [self] _, counts, _ in shared.withLock { $0.counters.counts.add(counts) } }
+        let left: [Int] = await session.run { outcomes in
+            for (position, (index, outcome)) in outcomes.enumerated() {
+                note(outcome, of: targets[index])
+                job.note(done: job.status.done + 1, of: targets.count, unit: "ranges")
+                if case .failure(let failure) = outcome { job.note(error: failure.description) }
+                // This loop also serves clients.
+                if position % 128 == 127 { await Task.yield() }
             }
         }
+        shared.withLock { ($0.running, $0.cancellation) = ([:], nil) }
+        size.note(begunCount: targets.count, leftCount: left.count)
+        return targets.count - left.count
+    }
+
+    private func note(_ outcome: RepairSession.Outcome, of target: RepairTarget) {
+        var isVerified: Bool = false
+        switch outcome {
+        case .failure(.cancelled): return
+        case .failure(let failure):
+            shared.withLock { shared in
+                shared.counters.rangesFailed += 1
+                shared.counters.lastFailure = failure.description
+            }
+        case .success(let cut):
+            shared.withLock { $0.counters.rangesVerified += 1 }
+            // No cut means that the range's owners are changing, so its watermark is unchanged.
+            guard let cut, let tokens = target.range.tokens else { break }
+            services.missed.clear(target.table.id, tokens, cutAtSeconds: cut)
+            isVerified = true
+        }
+        // A write that was marked a moment ago may have been missed after the cut.
+        attempts.note(
+            target, isVerified: isVerified, isStillMissed: services.isMissed(target),
+            atSeconds: services.host.time.wallSeconds)
     }
 }

@@ -16,58 +16,81 @@ final class OpenRepairs: Sendable {
         var startedAtSeconds: Int64 = .min
         /// Whether rows were compared one by one, which includes memtables. Leaf hashes cover only SSTables.
         var hasComparedRows = false
+        /// Whether the table had no SSTables at the cut.
+        var wasEmpty: Bool = false
+    }
+
+    private struct Owner: Hashable {
+        let coordinator: NodeID
+        let table: UUID
     }
 
     private struct Key: Hashable {
-        let coordinator: NodeID
-        let scope: RepairScope
+        let tokens: ClosedRange<Token>
         let session: UInt64?
     }
 
-    /// Partial and failed repairs are never removed by `end`. At this count, the older half is evicted.
-    static let countLimit = 4_096
+    private struct State {
+        var repairs: [Owner: [Key: Repair]] = [:]
+        var count: Int = 0
+    }
 
-    private let repairs = Mutex<[Key: Repair]>([:])
+    /// Partial and failed repairs are never removed by `end`. At this count, the older half is evicted.
+    static let countLimit = 131_072
+
+    private let state = Mutex(State())
 
     func begin(_ scope: RepairScope, of coordinator: NodeID, session: UInt64?, _ repair: Repair) {
-        repairs.withLock { repairs in
-            if repairs.count >= OpenRepairs.countLimit {
-                let middle: UInt64 = repairs.values.map(\.startedAtNanoseconds).sorted()[repairs.count / 2]
-                repairs = repairs.filter { $0.value.startedAtNanoseconds > middle }
-            }
-            let key = Key(coordinator: coordinator, scope: scope, session: session)
+        state.withLock { state in
+            if state.count >= OpenRepairs.countLimit { OpenRepairs.evict(&state) }
+            let (owner, key) = (
+                Owner(coordinator: coordinator, table: scope.table), Key(tokens: scope.tokens, session: session)
+            )
             // Older releases send no session, so this may replace a repair that is still running.
-            let hasComparedRows: Bool = repairs[key]?.hasComparedRows ?? false
-            repairs[key] = repair
-            repairs[key]?.hasComparedRows = hasComparedRows
+            var repair: Repair = repair
+            repair.hasComparedRows = state.repairs[owner]?[key]?.hasComparedRows ?? false
+            if state.repairs[owner, default: [:]].updateValue(repair, forKey: key) == nil { state.count += 1 }
         }
+    }
+
+    private static func evict(_ state: inout State) {
+        let starts: [UInt64] = state.repairs.values.flatMap { $0.values.map(\.startedAtNanoseconds) }.sorted()
+        let middle: UInt64 = starts[starts.count / 2]
+        state.repairs = state.repairs.mapValues { $0.filter { $0.value.startedAtNanoseconds > middle } }
+            .filter { !$0.value.isEmpty }
+        state.count = state.repairs.values.reduce(0) { $0 + $1.count }
     }
 
     /// Records that rows are compared in a subrange.
     func noteRows(in part: RepairScope, of coordinator: NodeID) {
-        repairs.withLock { repairs in
-            let keys: [Key] = repairs.keys.filter { key in
-                key.coordinator == coordinator && key.scope.table == part.table
-                    && key.scope.tokens.overlaps(part.tokens)
-            }
-            for key in keys { repairs[key]?.hasComparedRows = true }
+        let owner = Owner(coordinator: coordinator, table: part.table)
+        state.withLock { state in
+            let keys: [Key] = state.repairs[owner]?.keys.filter { $0.tokens.overlaps(part.tokens) } ?? []
+            for key in keys { state.repairs[owner]?[key]?.hasComparedRows = true }
         }
     }
 
     func repair(_ scope: RepairScope, of coordinator: NodeID, session: UInt64?) -> Repair? {
-        repairs.withLock { $0[Key(coordinator: coordinator, scope: scope, session: session)] }
+        let owner = Owner(coordinator: coordinator, table: scope.table)
+        return state.withLock { $0.repairs[owner]?[Key(tokens: scope.tokens, session: session)] }
     }
 
     /// Returns when a coordinator last started a repair that covers a token, or nil if none is open.
     func latestStartSeconds(at token: Token, in table: UUID, of coordinator: NodeID) -> Int64? {
-        repairs.withLock { repairs in
-            repairs.filter { key, _ in
-                key.coordinator == coordinator && key.scope.table == table && key.scope.tokens.contains(token)
-            }.values.map(\.startedAtSeconds).max()
+        state.withLock { state in
+            state.repairs[Owner(coordinator: coordinator, table: table)]?.lazy.filter { $0.key.tokens.contains(token) }
+                .map(\.value.startedAtSeconds).max()
         }
     }
 
     func end(_ scope: RepairScope, of coordinator: NodeID, session: UInt64?) {
-        repairs.withLock { $0[Key(coordinator: coordinator, scope: scope, session: session)] = nil }
+        let owner = Owner(coordinator: coordinator, table: scope.table)
+        state.withLock { state in
+            guard state.repairs[owner]?.removeValue(forKey: Key(tokens: scope.tokens, session: session)) != nil else {
+                return
+            }
+            state.count -= 1
+            if state.repairs[owner]?.isEmpty == true { state.repairs[owner] = nil }
+        }
     }
 }

@@ -1,7 +1,7 @@
 import Cluster
 import Primitives
 
-/// Fetches row versions from one replica, including rows that exceed the message size limit.
+/// Fetches row versions from one replica that exceed the message size limit.
 ///
 ///     repairFetch ─▶ too large? ─▶ several units: the caller requests them one by one
 ///                                  one unit: repairFetchPart, until the response is complete
@@ -15,14 +15,8 @@ struct RepairFetch: Sendable {
     let node: NodeID
     let timeout: Duration
 
-    /// Returns the response to a fetch. It is empty if the first entry is too large and has several units.
+    /// Returns the response to a fetch that was refused as too large. It is empty if the first entry has several units.
     func run(_ request: FetchRequest) async throws -> [UInt8] {
-        do throws(MessageFailure) {
-            return try await messenger.request(.repairFetch, request.encoded(), to: node, timeout: timeout)
-        } catch {
-            // Only replicas that support `repairFetchPart` reject with this code.
-            guard case .refused(_, let code, _) = error, code == RepairReplica.tooLargeCode else { throw error }
-        }
         guard let first = request.entries.first, first.unitCount == 1 else { return [] }
         let body: [UInt8] = FetchRequest(table: request.table, entries: [first]).encoded()
         for _ in 0..<RepairFetch.attemptLimit {

@@ -1,4 +1,5 @@
 import Cluster
+import Environment
 import Primitives
 import Synchronization
 
@@ -16,9 +17,11 @@ package final class RepairFlushTimes: Sendable {
     }
 
     /// A cut expires quickly, because later writes are not compared.
-    private static let lifetimeNanoseconds: UInt64 = 10_000_000_000
+    static let lifetime: Duration = .seconds(10)
+    private static let lifetimeNanoseconds: UInt64 = lifetime.clampedNanoseconds
 
     private let cuts = Mutex<[Key: Cut]>([:])
+    private let prunedAtNanoseconds = Atomic<UInt64>(0)
 
     package init() {}
 
@@ -44,7 +47,10 @@ package final class RepairFlushTimes: Sendable {
     ///   - now: the monotonic time at the same moment.
     func note(_ table: UUID, _ replicas: [NodeID], asOfSeconds seconds: Int64, atNanoseconds now: UInt64) {
         cuts.withLock { cuts in
-            cuts = cuts.filter { now &- $0.value.atNanoseconds < RepairFlushTimes.lifetimeNanoseconds }
+            if now > prunedAtNanoseconds.load(ordering: .relaxed) &+ RepairFlushTimes.lifetimeNanoseconds {
+                prunedAtNanoseconds.store(now, ordering: .relaxed)
+                cuts = cuts.filter { now < $0.value.atNanoseconds &+ RepairFlushTimes.lifetimeNanoseconds }
+            }
             for node in replicas { cuts[Key(table: table, node: node)] = Cut(seconds: seconds, atNanoseconds: now) }
         }
     }

@@ -68,7 +68,7 @@ package struct RepairContinuation: Sendable {
     }
 }
 
-/// One repair that an operator or the node has requested. It repairs its ranges a few at a time.
+/// One repair that an operator or the node has requested. It divides its ranges among sessions.
 package final class RepairJob: Sendable {
     private struct State {
         var report: RepairReport
@@ -78,12 +78,15 @@ package final class RepairJob: Sendable {
         var continuation: RepairContinuation?
         /// The ranges of the plan that were not done when it was adopted.
         var targets: [RepairTarget] = []
-        /// The completed fraction of each target.
-        var done: [Double] = []
-        var next = 0
+        /// The completed fraction of each target that has begun, and the sum of all.
+        var shares: [Int: Double] = [:]
+        var doneSum: Double = 0
+        /// The indexes of the targets that no session has, with the next one last.
+        var waiting: [Int] = []
         /// The metadata epoch in which the plan was last checked.
         var epoch: UInt64?
         var planCount: Int = 0
+        var sessionCount: Int = 0
 
         /// Starts on the remainder of a plan. Ranges that have failed get another attempt.
         mutating func adopt(_ plan: RepairPlan, earlier: RepairProgress) {
@@ -91,14 +94,19 @@ package final class RepairJob: Sendable {
             self.plan = plan
             planCount += 1
             targets = plan.remainder(after: progress).targets
-            done = targets.map { _ in 0 }
-            next = 0
+            (shares, doneSum, waiting) = ([:], 0, targets.indices.reversed())
             report.rangeCount = plan.targets.count
             report.omissions = plan.omissions
             report.doneRangeCount = finished.count
             report.resumedRangeCount = finished.count { earlier.contains($0) }
             report.unverifiedRangeCount = finished.count { [progress] in !progress.isVerified($0) }
             (report.failedRangeCount, report.failures, report.failureGroups) = (0, [], [])
+        }
+
+        mutating func advance(_ index: Int, to share: Double) {
+            let gain: Double = max(0, min(1, share) - shares[index, default: 0])
+            shares[index, default: 0] += gain
+            doneSum += gain
         }
     }
 
@@ -112,13 +120,13 @@ package final class RepairJob: Sendable {
     private let cuts = RepairFlushTimes()
     private let services: RepairCoordinator.Services
     private let startedAtNanoseconds: UInt64
-    /// Called for each range when it has finished.
-    private let ended: @Sendable (RepairedRange) async -> Void
+    /// Called with the ranges that have finished.
+    private let ended: @Sendable ([RepairedRange]) async -> Void
 
     init(
         _ id: UUID, _ options: RepairOptions, _ plan: RepairPlan, _ services: RepairCoordinator.Services,
         continuation: RepairContinuation?,
-        ended: @escaping @Sendable (RepairedRange) async -> Void
+        ended: @escaping @Sendable ([RepairedRange]) async -> Void
     ) {
         self.id = id
         self.strategy = options.repairStrategy
@@ -146,7 +154,7 @@ package final class RepairJob: Sendable {
             var report: RepairReport = state.report
             guard report.state == .running else { return report }
             report.durationMilliseconds = Int64((now &- startedAtNanoseconds) / 1_000_000)
-            let done: Double = state.done.reduce(Double(report.rangeCount - state.targets.count), +)
+            let done: Double = Double(report.rangeCount - state.targets.count) + state.doneSum
             report.doneShare = report.rangeCount == 0 ? 1 : done / Double(report.rangeCount)
             return report
         }
@@ -174,7 +182,7 @@ package final class RepairJob: Sendable {
         return state.withLock { state in
             state.epoch = epoch
             if let plan, plan != state.plan { state.adopt(plan, earlier: continuation.earlier) }
-            return state.next < state.targets.count
+            return !state.waiting.isEmpty
         }
     }
 
@@ -183,7 +191,7 @@ package final class RepairJob: Sendable {
         let count: Int = min(max(1, state.withLock { $0.report.options.jobCount }), RepairOptions.jobLimit)
         let workers: [LoopWork<Void, any Error>] = (0..<min(count, max(1, targetCount))).map { _ in
             LoopWork("repair ranges", on: services.host.loops[0], of: services.host) { [self] in
-                while let index = claimNextRange() { await repair(index) }
+                await work(asOneOf: count)
             }
         }
         for worker in workers {
@@ -194,62 +202,119 @@ package final class RepairJob: Sendable {
         }
     }
 
-    private func claimNextRange() -> Int? {
+    private func work(asOneOf workerCount: Int) async {
+        var size = RepairSessionSize()
+        while true {
+            await waitWhilePaused()
+            guard let indexes = claim(size.rangeCount(over: services.messenger), asOneOf: workerCount) else {
+                // Another session may hand ranges back.
+                guard state.withLock({ $0.sessionCount > 0 }), await services.host.time.tick(.milliseconds(50)) else {
+                    return
+                }
+                continue
+            }
+            let left: [Int] = await repair(indexes)
+            size.note(begunCount: indexes.count, leftCount: left.count)
+            state.withLock { state in
+                state.waiting += left.reversed()
+                state.sessionCount -= 1
+            }
+        }
+    }
+
+    /// Whether the pause of the whole cluster holds this repair. An operator who repairs one node means to do so now.
+    package var isPaused: Bool {
+        state.withLock { $0.report.options.isClusterWide && !$0.waiting.isEmpty } && services.isPaused()
+    }
+
+    private func waitWhilePaused() async {
+        while isPaused, !cancellation.isCancelled {
+            if await !services.host.time.tick(.seconds(1)) { cancel() }
+        }
+    }
+
+    private func claim(_ limit: Int, asOneOf workerCount: Int) -> [Int]? {
         if cancellation.isCancelled { return nil }
         let epoch: UInt64? = continuation?.epoch()
         return state.withLock { state in
-            guard state.epoch == epoch, state.next < state.targets.count else { return nil }
-            state.next += 1
-            return state.next - 1
+            guard state.epoch == epoch, !state.waiting.isEmpty else { return nil }
+            let idleCount: Int = max(1, workerCount - state.sessionCount)
+            let count: Int = min(limit, (state.waiting.count + idleCount - 1) / idleCount)
+            let claimed: [Int] = state.waiting.suffix(count).reversed()
+            state.sessionCount += 1
+            state.waiting.removeLast(claimed.count)
+            return claimed
         }
     }
 
-    private func repair(_ index: Int) async {
-        let target: RepairTarget = state.withLock { $0.targets[index] }
+    /// Returns the ranges that were left for a later session.
+    private func repair(_ claimed: [Int]) async -> [Int] {
+        let all: [RepairTarget] = state.withLock { $0.targets }
         let startedAtMicroseconds: Int64 = services.host.time.wallMicroseconds
-        let down: [NodeID] = target.replicas.filter { !services.liveness.isAlive($0) }.sorted()
-        var failure: RepairFailure? = down.isEmpty ? nil : .down(down)
-        if failure == nil {
-            let session = RepairSession(
-                target, strategy, local: services.local, messenger: services.messenger, host: services.host,
-                loop: services.host.loops[0], cuts: cuts, cancellation: cancellation
-            ) { [self] counts, share in
-                state.withLock { state in
-                    state.report.counts.add(counts)
-                    state.done[index] = max(state.done[index], min(1, share))
-                }
-            }
-            if strategy.isPreview { recordFindings(of: session, target) }
-            do throws(RepairFailure) {
-                let cut: Int64? = try await session.run()
-                if continuation != nil { state.withLock { $0.progress.insert(target, isVerified: cut != nil) } }
-                if let cut, let tokens = target.range.tokens {
-                    services.missed?.clear(target.table.id, tokens, cutAtSeconds: cut)
-                    services.didVerify(target.table, tokens, cut)
-                } else if !strategy.isPreview {
-                    state.withLock { $0.report.unverifiedRangeCount += 1 }
-                }
-            } catch { failure = error }
+        var (indexes, blocked): ([Int], [(index: Int, outcome: RepairSession.Outcome)]) = ([], [])
+        for index in claimed {
+            let down: [NodeID] = all[index].replicas.filter { !services.liveness.isAlive($0) }.sorted()
+            if down.isEmpty { indexes.append(index) } else { blocked.append((index, .failure(.down(down)))) }
         }
-        note(index, failure)
-        await ended(
-            RepairedRange(
-                job: id, target: target, failure: failure, startedAtMicroseconds: startedAtMicroseconds,
-                endedAtMicroseconds: services.host.time.wallMicroseconds))
+        await end(blocked, of: all, startedAtMicroseconds: startedAtMicroseconds)
+        let session = RepairSession(
+            indexes.map { all[$0] }, strategy, messenger: services.messenger, host: services.host, cuts: cuts,
+            cancellation: cancellation)
+        session.progress = { [self, indexes] position, counts, share in
+            state.withLock { state in
+                state.report.counts.add(counts)
+                state.advance(indexes[position], to: share)
+            }
+        }
+        var differing: Set<Int> = []
+        session.foundDifferences = { [self, indexes] position, differences in
+            guard strategy.isPreview else { return }
+            let isFirst: Bool = differing.insert(position).inserted
+            state.withLock { $0.report.findings.add(differences, in: all[indexes[position]], isFirst: isFirst) }
+        }
+        let left: [Int] = await session.run { outcomes in
+            await end(
+                outcomes.map { (indexes[$0.index], $0.outcome) }, of: all, startedAtMicroseconds: startedAtMicroseconds)
+        }
+        return left.map { indexes[$0] }
     }
 
-    private func recordFindings(of session: RepairSession, _ target: RepairTarget) {
-        var isFirst: Bool = true
-        session.foundDifferences = { [self] differences in
-            state.withLock { [isFirst] in $0.report.findings.add(differences, in: target, isFirst: isFirst) }
-            isFirst = false
+    private func end(
+        _ outcomes: [(index: Int, outcome: RepairSession.Outcome)], of targets: [RepairTarget],
+        startedAtMicroseconds: Int64
+    ) async {
+        var ranges: [RepairedRange] = []
+        for (index, outcome) in outcomes {
+            var failure: RepairFailure?
+            do throws(RepairFailure) { noteRepaired(targets[index], cut: try outcome.get()) } catch { failure = error }
+            note(index, failure)
+            // A cancelled session may have thousands of ranges that it never reached.
+            if failure == .cancelled, !ranges.isEmpty { continue }
+            ranges.append(
+                RepairedRange(
+                    job: id, target: targets[index], failure: failure, startedAtMicroseconds: startedAtMicroseconds,
+                    endedAtMicroseconds: services.host.time.wallMicroseconds))
+            // This loop also serves clients.
+            if ranges.count % 128 == 0 { await Task.yield() }
+        }
+        if !ranges.isEmpty { await ended(ranges) }
+    }
+
+    private func noteRepaired(_ target: RepairTarget, cut: Int64?) {
+        if continuation != nil { state.withLock { $0.progress.insert(target, isVerified: cut != nil) } }
+        if let cut, let tokens = target.range.tokens {
+            services.missed?.clear(target.table.id, tokens, cutAtSeconds: cut)
+            services.didVerify(target.table, tokens, cut)
+        } else if !strategy.isPreview {
+            state.withLock { $0.report.unverifiedRangeCount += 1 }
         }
     }
 
     private func note(_ index: Int, _ failure: RepairFailure?) {
         let target: RepairTarget = state.withLock { $0.targets[index] }
         state.withLock { state in
-            state.done[index] = 1
+            state.advance(index, to: 1)
+            state.shares[index] = nil
             guard let failure else {
                 state.report.doneRangeCount += 1
                 return
@@ -294,13 +359,16 @@ package final class RepairCoordinator: Sendable {
         package var name: @Sendable (NodeID) -> String
         /// Called with the cut of each range that a manual repair has verified.
         var didVerify: @Sendable (RepairTable, ClosedRange<Token>, Int64) -> Void
+        var isPaused: @Sendable () -> Bool
 
         package init(
             host: Host, local: NodeID, messenger: any Messenger, liveness: Liveness,
             missed: MissedWrites? = nil, name: @escaping @Sendable (NodeID) -> String = { $0.description },
+            isPaused: @escaping @Sendable () -> Bool = { false },
             didVerify: @escaping @Sendable (RepairTable, ClosedRange<Token>, Int64) -> Void = { _, _, _ in }
         ) {
             self.didVerify = didVerify
+            self.isPaused = isPaused
             self.host = host
             self.local = local
             self.messenger = messenger
@@ -325,11 +393,11 @@ package final class RepairCoordinator: Sendable {
     ///
     /// - Parameters:
     ///   - continuation: nil for a repair that keeps its plan and cannot be resumed.
-    ///   - ended: called for each range when it has finished.
+    ///   - ended: called with the ranges that have finished.
     ///   - finished: called when all ranges have finished.
     package func start(
         _ options: RepairOptions, _ plan: RepairPlan, continuation: RepairContinuation? = nil,
-        ended: @escaping @Sendable (RepairedRange) async -> Void = { _ in },
+        ended: @escaping @Sendable ([RepairedRange]) async -> Void = { _ in },
         finished: @escaping @Sendable (RepairReport) async -> Void = { _ in }
     ) throws(RepairRefusal) -> RepairJob {
         let job = RepairJob(makeID(), options, plan, services, continuation: continuation, ended: ended)

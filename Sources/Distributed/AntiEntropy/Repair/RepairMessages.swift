@@ -46,10 +46,12 @@ extension HashFrame {
 /// The repair requests to a replica, and their responses.
 ///
 ///     cut     := scope · extent u8 · [session u64]       → partitions u64 · depth u8 (255: no cached leaves)
-///                                                          · [watermark i64]
+///                                                          · [watermark i64 · [no SSTables u8]]
 ///     leaves  := scope · depth u8 · frame · mode u8      → known u32 · wrong u32 · read bytes u64
 ///                                                          · count u32 · (low u64 · high u64 · units u64)*
-///     units   := scope · frame · has mark u8 · [mark]    → a page of hashes (`RowHashPage`)
+///     units   := scope · frame · has mark u8 · [mark]
+///                · [last mark]                           → a page of hashes (`RowHashPage`)
+///     sums    := level u8 · units                        → `SegmentSums`
 ///     fetch   := table (16) · (entry)*                   → truncation i64 · (fragment)*, for the first entries
 ///     apply   := table (16) · span · (fragment)*         → nothing
 ///     mark    := scope · watermark i64 · cut i64
@@ -64,12 +66,17 @@ package enum RepairMessage {
         package var depth: UInt8?
         /// The replica's smallest watermark in the range; nil from older releases.
         var watermarkSeconds: Int64?
+        /// Whether the replica has no SSTables of the table.
+        var isEmpty: Bool = false
 
         func encoded() -> [UInt8] {
             var writer = ByteWriter(capacity: 17)
             writer.write(partitionCount)
             writer.write(depth ?? 255)
-            if let watermarkSeconds { writer.write(watermarkSeconds) }
+            if let watermarkSeconds {
+                writer.write(watermarkSeconds)
+                if isEmpty { writer.write(UInt8(1)) }
+            }
             return writer.array()
         }
 
@@ -84,9 +91,9 @@ package enum RepairMessage {
             let depth: UInt8 = try reader.readUInt8()
             self.depth = depth == 255 ? nil : depth
             self.watermarkSeconds = reader.isAtEnd ? nil : try reader.readInt64()
+            self.isEmpty = reader.isAtEnd ? false : try reader.readUInt8() == 1
         }
     }
-
 }
 
 /// Asks a replica to flush the data that will be compared.
@@ -181,11 +188,7 @@ extension HashedLeaves {
         writer.write(UInt32(clamping: wrongCount))
         writer.write(UInt64(clamping: readByteCount))
         writer.write(UInt32(clamping: hashes.count))
-        for hash in hashes {
-            writer.write(hash.low)
-            writer.write(hash.high)
-            writer.write(hash.unitCount)
-        }
+        for hash in hashes { hash.write(to: &writer) }
         return writer.array()
     }
 
@@ -198,11 +201,7 @@ extension HashedLeaves {
         let count = Int(try reader.readUInt32())
         try reader.need(count * HashedLeaves.leafByteCount)
         hashes.reserveCapacity(count)
-        for _ in 0..<count {
-            let low: UInt64 = try reader.readUInt64()
-            let high: UInt64 = try reader.readUInt64()
-            hashes.append(LeafHash(low: low, high: high, unitCount: try reader.readUInt64()))
-        }
+        for _ in 0..<count { hashes.append(try LeafHash(from: &reader)) }
     }
 }
 
@@ -212,8 +211,11 @@ package struct RowHashesRequest: Equatable, Sendable {
     package var frame: HashFrame
     /// Where the previous page ended.
     package var mark: ReadMark?
+    /// The inclusive end within the scope. Sent only from `FormatVersion.repairBundles` on.
+    package var last: ReadMark?
 
-    package init(scope: RepairScope, frame: HashFrame, after mark: ReadMark? = nil) {
+    package init(scope: RepairScope, frame: HashFrame, after mark: ReadMark? = nil, through last: ReadMark? = nil) {
+        self.last = last
         self.scope = scope
         self.frame = frame
         self.mark = mark
@@ -225,6 +227,7 @@ package struct RowHashesRequest: Equatable, Sendable {
         frame.write(to: &writer)
         writer.write(UInt8(mark == nil ? 0 : 1))
         mark?.write(to: &writer)
+        last?.write(to: &writer)
         return writer.array()
     }
 
@@ -233,6 +236,7 @@ package struct RowHashesRequest: Equatable, Sendable {
         self.scope = try RepairScope(from: &reader)
         self.frame = try HashFrame(from: &reader)
         self.mark = try reader.readUInt8() == 0 ? nil : try ReadMark(from: &reader)
+        self.last = reader.isAtEnd ? nil : try ReadMark(from: &reader)
     }
 
     /// The read that produces the page.

@@ -95,12 +95,18 @@ package struct RepairPlan: Hashable, Sendable {
         isAlive: (NodeID) -> Bool
     ) throws(RepairRefusal) {
         try RepairPlan.check(options, topology, local)
+        var planned: [ObjectIdentifier: RepairPlan] = [:]
         for table in tables {
             let placement: Placement
             do throws(ReplicationError) {
-                placement = try topology.placement(forKeyspace: table.keyspace, replication: table.replication)
+                placement = try topology.sharedPlacement(of: table.keyspace, replication: table.replication)
             } catch { throw .replication("\(error)") }
-            add(table, placement, options, local, isAlive)
+            // Planning visits the whole ring, and depends only on the placement.
+            let like: RepairPlan =
+                planned[ObjectIdentifier(placement)] ?? RepairPlan(table, placement, options, local, isAlive)
+            planned[ObjectIdentifier(placement)] = like
+            targets += like.targets.map { $0.part($0.range, of: table) }
+            for omission in like.omissions { omit(omission.rangeCount, of: table, omission.cause) }
         }
     }
 
@@ -118,14 +124,15 @@ package struct RepairPlan: Hashable, Sendable {
         return rest
     }
 
-    private mutating func add(
+    private init(
         _ table: RepairTable, _ placement: Placement, _ options: RepairOptions, _ local: NodeID,
         _ isAlive: (NodeID) -> Bool
     ) {
         let ranges: [PlacedRange] = placement.scanRanges
         let replicaCount: Int = ranges.lazy.map { $0.replicas.natural.count }.max() ?? 0
         guard replicaCount > 1 else {
-            return omit(ranges.count, of: table, replicaCount == 0 ? .noReplica : .singleReplica)
+            omit(ranges.count, of: table, replicaCount == 0 ? .noReplica : .singleReplica)
+            return
         }
         let shares: [NodeID: Double] = placement.shares
         var isAnySelected: Bool = false
@@ -202,13 +209,8 @@ package struct RepairPlan: Hashable, Sendable {
 
     /// Returns the owners of a token range, or nil if they differ within it or are about to change.
     package static func owners(of tokens: ClosedRange<Token>, in placement: Placement) -> Set<NodeID>? {
-        var owners: Set<NodeID>?
-        for placed in placement.scanRanges where placed.range.tokens?.overlaps(tokens) == true {
-            let found: Set<NodeID> = Set(placed.replicas.natural)
-            guard placed.replicas.isSettled, owners == nil || owners == found
-            else { return nil }
-            owners = found
-        }
-        return owners
+        let sets: [ReplicaSet] = placement.replicas(in: tokens)
+        let owners: Set<NodeID> = Set(sets[0].natural)
+        return sets.allSatisfy { $0.isSettled && Set($0.natural) == owners } ? owners : nil
     }
 }

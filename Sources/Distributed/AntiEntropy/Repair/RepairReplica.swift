@@ -27,10 +27,10 @@ package final class RepairReplica: Sendable {
         case cannotVouch = 2
     }
 
-    /// How long a replica hashes before it responds with a partial result.
-    private static let hashTimeSlice: Duration = .seconds(2)
     /// The maximum number of leaves per response.
     package static let leafLimit = 4_096
+    /// An owner's repair that is no older has not waited for a hung node.
+    private static let briefRepairSeconds: Int64 = 10
 
     private let node: NodeReplica
     private let engine: StorageEngine
@@ -68,34 +68,72 @@ package final class RepairReplica: Sendable {
 
     /// Registers the handlers of the repair verbs. Called once, before messages arrive.
     package func register(on messenger: any Messenger) {
-        handle(.repairCut, messenger) { replica, message in try await replica.cut(message.body, message.sender) }
-        handle(.repairLeaves, messenger) { replica, message in try await replica.leaves(message.body) }
-        handle(.repairUnits, messenger) { replica, message in try await replica.units(message.body, message.sender) }
-        handle(.repairFetch, messenger) { replica, message in try await replica.fetch(message.body) }
-        handle(.repairFetchPart, messenger) { replica, message in try await replica.fetchPart(message.body) }
-        handle(.repairApply, messenger) { replica, message in try await replica.apply(message.body, message.sender) }
-        handle(.repairMark, messenger) { replica, message in
-            [try await replica.mark(message.body, message.sender).rawValue]
+        let verbs: [Verb] = [
+            .repairCut, .repairLeaves, .repairSums, .repairUnits, .repairFetch, .repairFetchPart, .repairApply,
+            .repairMark, .repairHold, .repairBundle,
+        ]
+        for verb in verbs {
+            messenger.handle(verb) { [self] incoming in
+                let message = RepairMessageState(coordinator: incoming.sender)
+                do {
+                    let response: [UInt8] =
+                        verb == .repairBundle
+                        ? try await bundle(incoming.body, message) : try await respond(verb, incoming.body, message)
+                    try await makeDurable(message)
+                    return response
+                } catch { throw RepairReplica.refusal(error) }
+            }
         }
-        handle(.repairHold, messenger) { replica, message in try await replica.hold(message.body) }
     }
 
-    private func handle(
-        _ verb: Verb, _ messenger: any Messenger,
-        _ body: @escaping @Sendable (RepairReplica, IncomingMessage) async throws -> [UInt8]
-    ) {
-        messenger.handle(verb) { [self] incoming in
-            do {
-                return try await body(self, incoming)
-            } catch let refusal as Refusal {
-                throw refusal
-            } catch let error as DecodingError {
-                throw Refusal(code: RepairReplica.malformedCode, reason: "\(error)")
-            } catch ReplicaError.unknownTable(let table) {
-                throw Refusal(code: RepairReplica.unknownTableCode, reason: "This node has no table \(table)")
-            } catch {
-                throw Refusal(code: RepairReplica.failureCode, reason: "\(error)")
+    private func respond(_ verb: Verb, _ body: [UInt8], _ message: RepairMessageState) async throws -> [UInt8] {
+        switch verb {
+        case .repairCut: try await cut(body, message)
+        case .repairLeaves: try await leaves(body)
+        case .repairSums: try await sums(body, message.coordinator)
+        case .repairUnits: try await units(body, message.coordinator)
+        case .repairFetch: try await fetch(body)
+        case .repairFetchPart: try await fetchPart(body)
+        case .repairApply: try await apply(body, message)
+        case .repairMark: [try await mark(body, message).rawValue]
+        case .repairHold: try await hold(body)
+        default: throw DecodingError.invalid(offset: 0, what: "a verb that is not part of a repair")
+        }
+    }
+
+    /// Replies to the first requests of a bundle, as many as its time slice and size limit allow.
+    private func bundle(_ body: [UInt8], _ message: RepairMessageState) async throws -> [UInt8] {
+        let deadline = Deadline(RepairBundle.timeSlice, host.time)
+        var response = ByteWriter(capacity: 4_096)
+        for (index, request) in try RepairBundle.requests(body).enumerated() {
+            // The next message would flush the table again.
+            let isLate: Bool = deadline.hasPassed(host.time) && !message.hasFlushed(for: request)
+            if index > 0, response.count >= RepairBundle.byteLimit || isLate { break }
+            let reply: RepairBundle.Reply
+            do { reply = .success(try await respond(request.verb, request.body, message)) } catch {
+                reply = .failure(RepairReplica.refusal(error))
             }
+            RepairBundle.write(reply, to: &response)
+            // This loop also serves clients.
+            if index % 32 == 31 || ![.repairCut, .repairMark].contains(request.verb) { await Task.yield() }
+        }
+        return response.array()
+    }
+
+    /// Waits once for all that the requests of a message have written.
+    private func makeDurable(_ message: RepairMessageState) async throws {
+        _ = try await node.run(onEach: message.written.keys.sorted()) { [written = message.written] shard in
+            try await shard.waitUntilDurable(written[shard.store.index] ?? .start)
+        }
+        if message.mustSaveWatermarks { try await watermarks.save() }
+    }
+
+    private static func refusal(_ error: any Error) -> Refusal {
+        switch error {
+        case let refusal as Refusal: refusal
+        case is DecodingError: Refusal(code: malformedCode, reason: "\(error)")
+        case ReplicaError.unknownTable(let id): Refusal(code: unknownTableCode, reason: "This node has no table \(id)")
+        default: Refusal(code: failureCode, reason: "\(error)")
         }
     }
 
@@ -127,18 +165,21 @@ package final class RepairReplica: Sendable {
 
     /// Rejects rows that a paused coordinator may have fetched before a cleanup, or before a deletion that is purged by
     /// now.
-    private func requireCurrent(_ table: UUID, _ token: Token, from coordinator: NodeID) throws(Refusal) {
+    ///
+    /// - Parameter start: when the coordinator's repair of the token began here, or nil if none is open.
+    private func requireCurrent(_ table: UUID, _ token: Token, from coordinator: NodeID, since start: Int64?)
+        throws(Refusal)
+    {
         let tokens: ClosedRange<Token> = token...token
         try requireReplica(table, tokens)
         let currentOwners: Set<NodeID> = owners(table, tokens) ?? []
-        // No watermark advances while an owner is paused.
-        if currentOwners.contains(coordinator) { return }
         let now: Int64 = host.time.wallSeconds
+        // No watermark advances while an owner is paused. But a session also waits for the replicas of its other ranges.
+        if currentOwners.contains(coordinator), now - (start ?? now) <= RepairReplica.briefRepairSeconds { return }
         // A node that has become the only replica purges without repairs.
         let watermark: Int64 =
             currentOwners.count == 1 ? now : watermarks.highestWatermark(table: table, token: token, nowSeconds: now)
         // A repair that is not open started before a restart, and there is no record of what was purged since.
-        let start: Int64? = openRepairs.latestStartSeconds(at: token, in: table, of: coordinator)
         if let start, start >= watermark { return }
         guard start ?? .min < purgedBefore(table) else { return }
         throw Refusal(
@@ -149,34 +190,50 @@ package final class RepairReplica: Sendable {
     // MARK: Comparing
 
     /// Flushes the memtables, because leaf hashes are computed from SSTables.
-    private func cut(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
+    private func cut(_ body: [UInt8], _ message: RepairMessageState) async throws -> [UInt8] {
         let request = try CutRequest(decoding: body.span.bytes)
         let scope: RepairScope = request.scope
         try requireIntact(scope.table, scope.tokens)
-        let repair = OpenRepairs.Repair(
-            holdGeneration: watermarks.holds.generation(of: scope.table, nowSeconds: host.time.wallSeconds),
-            startedAtNanoseconds: host.time.monotonicNanoseconds, startedAtSeconds: host.time.wallSeconds)
-        if !request.isPreview { openRepairs.begin(scope, of: coordinator, session: request.session, repair) }
-        switch request.extent {
-        case .nothing: break
-        case .range: try await flush(scope.table, scope.tokens)
-        case .table: try await flush(scope.table, .minimum ... .maximum)
+        let cut: RepairMessageState.TableCut
+        if let earlier = message.cut(for: request) {
+            cut = earlier
+        } else {
+            cut = try await cutTable(request)
+            message.cuts[scope.table] = cut
         }
-        var response = RepairMessage.Cut(partitionCount: 0, depth: nil)
+        if !request.isPreview {
+            openRepairs.begin(scope, of: message.coordinator, session: request.session, cut.repair)
+        }
+        var response = RepairMessage.Cut(partitionCount: cut.partitionCount, depth: nil)
         response.watermarkSeconds = watermarks.watermark(table: scope.table, tokens: scope.tokens)
-        for shard in node.shards.indices {
-            let found: (Int, UInt8?) = try await node.run(on: shard) { shard in
-                let table: TableStore = try RepairReplica.table(scope.table, shard)
-                let middle: UInt64 =
-                    scope.tokens.lowerBound.ordinal
-                    + (scope.tokens.upperBound.ordinal - scope.tokens.lowerBound.ordinal) / 2
-                let leaf: ClosedRange<Token>? = table.knownLeaf(at: Token(ordinal: middle))
-                return (table.statistics.estimatedPartitionCount, leaf.flatMap { LeafGrid.depth(ofPart: $0) })
-            }
-            response.partitionCount &+= UInt64(clamping: found.0)
-            response.depth = response.depth ?? found.1
+        response.isEmpty = cut.repair.wasEmpty
+        if response.isEmpty { return response.encoded() }
+        let (first, last): (UInt64, UInt64) = (scope.tokens.lowerBound.ordinal, scope.tokens.upperBound.ordinal)
+        let middle = Token(ordinal: first + (last - first) / 2)
+        response.depth = try await node.run(on: node.slices.shard(of: middle)) { shard in
+            try RepairReplica.table(scope.table, shard).knownLeaf(at: middle).flatMap { LeafGrid.depth(ofPart: $0) }
         }
         return response.encoded()
+    }
+
+    private func cutTable(_ request: CutRequest) async throws -> RepairMessageState.TableCut {
+        let table: UUID = request.scope.table
+        // The generation comes first, so that no stream can end unnoticed after the SSTables were counted.
+        var repair = OpenRepairs.Repair(
+            holdGeneration: watermarks.holds.generation(of: table, nowSeconds: host.time.wallSeconds),
+            startedAtNanoseconds: host.time.monotonicNanoseconds, startedAtSeconds: host.time.wallSeconds)
+        switch request.extent {
+        case .nothing: break
+        case .range: try await flush(table, request.scope.tokens)
+        case .table: try await flush(table, .minimum ... .maximum)
+        }
+        let shards: [TableStatistics] = try await node.run(onEach: Array(node.shards.indices)) {
+            try RepairReplica.table(table, $0).statistics
+        }
+        repair.wasEmpty = shards.allSatisfy { $0.sstableCount == 0 }
+        return RepairMessageState.TableCut(
+            extent: request.extent, repair: repair,
+            partitionCount: shards.reduce(0) { $0 &+ UInt64(clamping: $1.estimatedPartitionCount) })
     }
 
     /// Flushes a table if its memtables have any data in the range.
@@ -195,8 +252,7 @@ package final class RepairReplica: Sendable {
         let all: [ClosedRange<Token>] = LeafGrid(tokens: request.scope.tokens, depth: request.depth)
             .leaves(limit: RepairReplica.leafLimit)
         guard let first = all.first, let last = all.last else { return HashedLeaves().encoded() }
-        let limit = UInt64(RepairReplica.hashTimeSlice / .nanoseconds(1))
-        let deadline: UInt64 = host.time.monotonicNanoseconds &+ limit
+        let deadline: UInt64 = Deadline(RepairBundle.timeSlice, host.time).nanoseconds
         var response = HashedLeaves()
         response.hashes = Array(repeating: .empty, count: all.count)
         var doneCount: Int = all.count
@@ -227,12 +283,32 @@ package final class RepairReplica: Sendable {
     }
 
     private func units(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
-        let request = try RowHashesRequest(decoding: body.span.bytes)
+        var response = ByteWriter(capacity: 4_096)
+        try await page(try RowHashesRequest(decoding: body.span.bytes), coordinator).write(to: &response)
+        return response.array()
+    }
+
+    private func sums(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
+        var reader = ByteReader(body.span.bytes)
+        let level: UInt8 = try reader.readUInt8()
+        let rest: [UInt8] = try reader.readArray(reader.remaining)
+        var request = try RowHashesRequest(decoding: rest.span.bytes)
+        // A reply without any segment end would have all its rows compared, so this takes longer than a time slice.
+        let deadline = Deadline(RepairBundle.timeSlice * 10, host.time)
+        var sums = SegmentSums()
+        repeat {
+            sums.add(try await page(request, coordinator), level: level)
+            request.mark = sums.covered
+        } while sums.covered != nil && sums.byteCount < RowHashPage.byteLimit && !deadline.hasPassed(host.time)
+        return sums.encoded()
+    }
+
+    private func page(_ request: RowHashesRequest, _ coordinator: NodeID) async throws -> RowHashPage {
         try requireIntact(request.scope.table, request.scope.tokens)
         openRepairs.noteRows(in: request.scope, of: coordinator)
         let scan: ShardScan = ShardScan(
             request.command, of: request.scope.table, on: node, nowSeconds: host.time.wallSeconds)
-        let writer = RowHashPageWriter(request.frame, after: request.mark)
+        let writer = RowHashPageWriter(request.frame, after: request.mark, through: request.last)
         while !writer.isFull, let step = try await scan.next(rowCount: RepairReplica.leafLimit) {
             let before: Int = writer.readByteCount
             switch step {
@@ -244,9 +320,7 @@ package final class RepairReplica: Sendable {
             }
             try await node.shards[0].store.hashThrottle.spend(writer.readByteCount - before)
         }
-        var response = ByteWriter(capacity: 4_096)
-        writer.page().write(to: &response)
-        return response.array()
+        return writer.page()
     }
 
     // MARK: Exchanging
@@ -291,7 +365,8 @@ package final class RepairReplica: Sendable {
         }
     }
 
-    private func apply(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
+    private func apply(_ body: [UInt8], _ message: RepairMessageState) async throws -> [UInt8] {
+        let coordinator: NodeID = message.coordinator
         var reader = ByteReader(body.span.bytes)
         let table: UUID = try reader.readIdentifier()
         let span = try TruncationSpan(from: &reader)
@@ -305,14 +380,19 @@ package final class RepairReplica: Sendable {
             byShard[node.slices.shard(of: token)] += try MutationSplitter.split(mutation, byteLimit: node.mutationLimit)
         }
         for (index, mutations) in byShard.enumerated() where !mutations.isEmpty {
-            try await node.run(on: index) { [self] shard in
+            let position: LogPosition = try await node.run(on: index) { [self] shard in
                 let table: TableStore = try RepairReplica.table(table, shard)
                 if table.definition.isChangeLog { try await shard.changes?.recover(mutations, table.id) }
                 var last: LogPosition = .start
                 let madeAt: Int64? = shard.hintTimeForStoredRows(in: table.id)
+                // All mutations of a request are of one range.
+                let first: [UInt8] = mutations[0]
+                let start: Int64? = Token(ofMutation: first.span.bytes).flatMap {
+                    openRepairs.latestStartSeconds(at: $0, in: table.id, of: coordinator)
+                }
                 for mutation in mutations {
                     if let token = Token(ofMutation: mutation.span.bytes) {
-                        try requireCurrent(table.id, token, from: coordinator)
+                        try requireCurrent(table.id, token, from: coordinator, since: start)
                     }
                     do throws(ReplicaError) {
                         last = max(last, try await shard.applyWhenAdmitted(mutation, to: table, ticket))
@@ -327,8 +407,9 @@ package final class RepairReplica: Sendable {
                     }
                     node.forwardToPendingOwners(mutation, on: index, madeAt: madeAt)
                 }
-                try await shard.waitUntilDurable(last)
+                return last
             }
+            message.written[index] = max(position, message.written[index] ?? .start)
         }
         return []
     }
@@ -338,7 +419,8 @@ package final class RepairReplica: Sendable {
     /// Agrees to a watermark, and records it once it is final. Replicas may purge tombstones after all have agreed.
     /// This replica therefore agrees only if everything that it had or received during the repair is still present and
     /// durable.
-    private func mark(_ body: [UInt8], _ coordinator: NodeID) async throws -> MarkResponse {
+    private func mark(_ body: [UInt8], _ message: RepairMessageState) async throws -> MarkResponse {
+        let coordinator: NodeID = message.coordinator
         let request: RepairMark = try RepairMark(decoding: body.span.bytes)
         let mark: RepairMark = request.bounded(nowSeconds: host.time.wallSeconds)
         let scope: RepairScope = mark.scope
@@ -369,7 +451,8 @@ package final class RepairReplica: Sendable {
         watermarks.noteCut(scope.table, scope.tokens, atSeconds: mark.cutSeconds)
         // Save now if this replica may purge by the new watermark, because other replicas need it for self-healing.
         // Otherwise it can be saved later.
-        if former < purgedBefore(scope.table) { try await watermarks.save() }
+        let hasRows: Bool = !repair.wasEmpty || repair.hasComparedRows
+        if hasRows || watermarks.isCheapToSave, former < purgedBefore(scope.table) { message.mustSaveWatermarks = true }
         missed?.clear(scope.table, scope.tokens, cutAtSeconds: mark.cutSeconds)
         return .agreed
     }
@@ -384,76 +467,5 @@ package final class RepairReplica: Sendable {
         watermarks.noteImport(request.table)
         try await watermarks.save()
         return []
-    }
-}
-
-/// Reads this replica's version of some units of a partition, as a mutation.
-private final class RowFetch {
-    private let entry: RowFetchEntry
-    private var writer: ByteWriter
-    private var mutation: MutationWriter
-    private let partition: PartitionRange
-    private let byteLimit: Int
-
-    init(_ table: UUID, _ entry: RowFetchEntry, byteLimit: Int) {
-        self.byteLimit = byteLimit
-        self.entry = entry
-        // Not `.one`, because a single-row read may omit older deletions that do not affect the client's result.
-        self.partition = .range(start: .before(entry.token, entry.key), end: .after(entry.token, entry.key))
-        let key: [UInt8] = entry.key
-        var writer = ByteWriter()
-        self.mutation = MutationWriter(table: table, token: entry.token, key: key.span.bytes, to: &writer)
-        self.writer = writer
-    }
-
-    /// Returns nil if the mutation would exceed the limit.
-    func run(_ table: TableStore) async throws(StorageError) -> [UInt8]? {
-        let rows: [ClusteringSlice] = entry.rows.map { .row($0) }
-        let head: ReadCursor = table.cursor(
-            ReadCommand(partitions: partition, slices: entry.hasHead ? [.everything] : rows))
-        var ranges: [RangeDeletion] = []
-        if try await RowFetch.advanceToPartition(head) {
-            if !head.partitionDeletion.isNone { mutation.partitionDeletion(head.partitionDeletion, to: &writer) }
-            if entry.hasHead, !head.staticRow.isEmpty {
-                let start: Int = mutation.beginStaticRow(&writer)
-                writer.write(head.staticRow)
-                mutation.endBody(start, &writer)
-            }
-            ranges = head.rangeDeletions.filter { !head.partitionDeletion.covers($0.deletion.timestamp) }
-        }
-        mutation.beginRows(&writer)
-        if !rows.isEmpty { try await write(table.cursor(ReadCommand(partitions: partition, slices: rows))) }
-        mutation.beginRanges(&writer)
-        for range in ranges {
-            mutation.range(start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &writer)
-        }
-        mutation.finish(&writer)
-        return writer.count > byteLimit ? nil : writer.array()
-    }
-
-    /// Advances the cursor to the partition. Returns false if there is none.
-    private static func advanceToPartition(_ cursor: ReadCursor) async throws(StorageError) -> Bool {
-        while true {
-            switch try cursor.step() {
-            case .partition: return true
-            case .blocked: try await cursor.load()
-            case .row, .end: return false
-            }
-        }
-    }
-
-    private func write(_ rows: ReadCursor) async throws(StorageError) {
-        while writer.count <= byteLimit {
-            switch try rows.step() {
-            case .partition: continue
-            case .blocked: try await rows.load()
-            case .end: return
-            case .row:
-                let clustering = unsafe RawSpan(_unsafeBytes: rows.clustering)
-                let start: Int = mutation.beginRow(clustering: clustering, to: &writer)
-                writer.write(rows.row)
-                mutation.endBody(start, &writer)
-            }
-        }
     }
 }

@@ -3,76 +3,70 @@ import Coordination
 
 /// Decides which range this node verifies next, and when. A pure value.
 ///
-/// Ranges with missed writes come first, then the least recently verified range. A range is due again after half the
-/// window, and due ranges are paced. All ranges thus stay within the window even if some replicas are down for a while.
+/// The least recently verified range comes first. A range is due again after half the window, and due ranges are paced.
+/// All ranges thus stay within the window even if some replicas are down for a while.
+///
+/// Preferred hours compress that cycle by their share of the day. Outside them, only ranges that would soon be overdue start.
 package struct RepairSchedule: Sendable {
     /// A range that this node must keep verified.
     package struct Candidate: Sendable, Hashable {
         package var target: RepairTarget
         /// When the whole range was last verified, or `TokenTimeMap.never`.
         package var verifiedAtSeconds: Int64
-        package var isMissed: Bool
         /// Whether all replicas are up.
         package var isPossible: Bool
         /// The earliest time for a retry after a recent failure.
         package var notBeforeSeconds: Int64
         /// When an attempt last ended without verifying the range.
         var failedAtSeconds: Int64?
-        /// Whether other missed ranges go first. Lost hints mark every table, and most ranges may be of system tables.
-        var isDeferred: Bool { target.table.isSystem || failedAtSeconds != nil }
 
         package init(
-            target: RepairTarget, verifiedAtSeconds: Int64, isMissed: Bool = false, isPossible: Bool = true,
-            notBeforeSeconds: Int64 = .min
+            target: RepairTarget, verifiedAtSeconds: Int64, isPossible: Bool = true, notBeforeSeconds: Int64 = .min
         ) {
             self.target = target
             self.verifiedAtSeconds = verifiedAtSeconds
-            self.isMissed = isMissed
             self.isPossible = isPossible
             self.notBeforeSeconds = notBeforeSeconds
         }
     }
 
     package let windowSeconds: Int64
+    package let isPreferred: Bool
+    /// The time in which all ranges are verified once.
+    private let cycleSeconds: Int64
 
-    package init(windowSeconds: Int64) {
+    package init(windowSeconds: Int64, hours: RepairPolicy.Hours? = nil, nowSeconds: Int64 = 0) {
         self.windowSeconds = max(2, windowSeconds)
+        self.isPreferred = hours?.contains(seconds: nowSeconds) ?? true
+        let preferred = Int64(Double(self.windowSeconds / 2) * (hours?.share ?? 1))
+        self.cycleSeconds = max(1, isPreferred ? preferred : max(preferred / 2, windowSeconds / 24))
     }
 
-    /// Returns the interval between two ranges, in seconds, at which all of them finish in half the window.
-    package func gapSeconds(candidateCount: Int) -> Double {
-        Double(windowSeconds) / 2 / Double(max(1, candidateCount))
-    }
+    /// Returns the interval between two ranges, in seconds, at which all of them finish in one cycle.
+    package func gapSeconds(candidateCount: Int) -> Double { Double(cycleSeconds) / Double(max(1, candidateCount)) }
 
-    /// Returns the index of the next candidate, or nil if none is due.
-    ///
-    /// - Parameter isPaced: whether the interval since the last range has passed. Missed ranges do not wait for it.
-    package func next(_ candidates: [Candidate], nowSeconds: Int64, isPaced: Bool) -> Int? {
-        var best: Int?
-        for (index, candidate) in candidates.enumerated() {
-            guard candidate.isPossible, candidate.notBeforeSeconds <= nowSeconds else { continue }
-            guard candidate.isMissed || isPaced && isDue(candidate.verifiedAtSeconds, nowSeconds) else { continue }
-            guard let chosen = best else {
-                best = index
-                continue
-            }
-            let other: Candidate = candidates[chosen]
-            if candidate.isMissed != other.isMissed {
-                if candidate.isMissed { best = index }
-            } else if candidate.isMissed, candidate.isDeferred != other.isDeferred {
-                if other.isDeferred { best = index }
-            } else if rank(of: candidate) < rank(of: other) {
-                best = index
-            }
+    /// Returns the indexes of the next candidates, at most `count`.
+    package func next(_ count: Int, of candidates: [Candidate], nowSeconds: Int64) -> [Int] {
+        let ready: [Int] = candidates.indices.filter { index in
+            let candidate: Candidate = candidates[index]
+            return candidate.isPossible && candidate.notBeforeSeconds <= nowSeconds
+                && age(candidate.verifiedAtSeconds, nowSeconds) ?? .max >= startAgeSeconds
         }
-        return best
+        return Array(ready.sorted { rank(of: candidates[$0]) < rank(of: candidates[$1]) }.prefix(count))
+    }
+
+    /// The pacing alone can delay a range by one cycle, and the sessions take time too.
+    private var startAgeSeconds: Int64 { isPreferred ? cycleSeconds : windowSeconds - cycleSeconds * 3 / 2 }
+
+    /// - Parameter createdAtSeconds: the time from which the age of a range that was never verified is counted.
+    package func mayStart(_ verifiedAtSeconds: Int64, createdAtSeconds: Int64, _ nowSeconds: Int64) -> Bool {
+        (age(verifiedAtSeconds, nowSeconds) ?? (isPreferred ? .max : nowSeconds - createdAtSeconds)) >= startAgeSeconds
     }
 
     /// The smallest rank goes first. A range that keeps failing stays the oldest, so it must not be ranked by age alone.
-    /// It gets its next turn within a quarter of the window; a missed range gets it after the other missed ones.
+    /// It gets its next turn within a quarter of the window.
     func rank(of candidate: Candidate) -> Int64 {
-        let lead: Int64 = candidate.isMissed ? 0 : windowSeconds / 4
-        return max(candidate.verifiedAtSeconds, candidate.failedAtSeconds.map { $0 - lead } ?? .min)
+        max(candidate.verifiedAtSeconds, candidate.failedAtSeconds.map { $0 - windowSeconds / 4 } ?? .min)
     }
 
     package func isDue(_ verifiedAtSeconds: Int64, _ nowSeconds: Int64) -> Bool {

@@ -3,411 +3,213 @@ import Coordination
 import DataModel
 package import Environment
 import Primitives
-package import Storage
-import Synchronization
+import Storage
 
-/// How a repair compares replicas, and whether it fixes the differences.
-package struct RepairStrategy: Hashable, Sendable {
-    /// Which replicas hash concurrently.
-    package enum Parallelism: String, CaseIterable, Sendable {
-        case sequential
-        case parallel
-        /// One replica per datacenter at a time.
-        case datacenterParallel = "dc_parallel"
-    }
-
-    package var mode: HashMode = .cached
-    package var parallelism: Parallelism = .parallel
-    /// Whether differences are only counted.
-    package var isPreview = false
-
-    package init() {}
-}
-
-/// The cancellation flag of a repair.
-package final class RepairCancellation: Sendable {
-    private let flag = Atomic<Bool>(false)
-
-    package init() {}
-
-    package var isCancelled: Bool { flag.load(ordering: .relaxed) }
-
-    package func cancel() { flag.store(true, ordering: .relaxed) }
-}
-
-/// Repairs one range of one table.
+/// Repairs several ranges, of any tables, together.
 ///
-///     cut (flush) ─▶ leaves ─▶ differ? ─▶ units ─▶ differ? ─▶ fetch versions ─▶ merge ─▶ apply where data is missing
+///     cut (flush) ─▶ leaves ─▶ differ? ─▶ `RowExchange` ─▶ mark: the watermark rises
 ///                      └─▶ all equal: nothing was read where the hash trees are cached
 ///
-/// Every replica receives what it lacks of the union of all replicas. Memory use is bounded by the leaves of one
-/// request and one page of units, regardless of the table size. Used by one task, on one loop.
+/// Every replica receives what it lacks of the union of all replicas. Each step takes one round trip for all ranges, and
+/// `RepairChannel` bounds its bytes. Used by one task, on one loop.
 package final class RepairSession {
-    private static let requestTimeout: Duration = .seconds(600)
-    /// The maximum number of entries per fetch.
-    private static let entryLimit = 256
-    /// Larger mutations are split so that they fit into messages. A replica splits them further to fit its commit log.
-    private static let mutationByteLimit = 8 << 20
-    /// The attempts and the delay for replicas that have not yet learned that a ring change has ended.
-    private static let markAttemptLimit = 4
-    private static let markRetryDelay: Duration = .milliseconds(250)
+    /// The time of a range's cut, in seconds since 1970, if all its owners are known to be in sync as of then. It is nil
+    /// if some did not take part, the owners are changing, or a difference could not be resolved.
+    package typealias Outcome = Result<Int64?, RepairFailure>
 
-    private let target: RepairTarget
+    /// The attempts and the delay for replicas that have not yet learned that a ring change has ended.
+    private static let markAttemptLimit: Int = 4
+    private static let markRetryDelay: Duration = .milliseconds(250)
+    /// This loop also serves clients, so it yields after this many ranges.
+    private static let rangesPerYield: Int = 128
+
+    private let targets: [RepairTarget]
     private let strategy: RepairStrategy
-    private let local: NodeID
-    private let messenger: any Messenger
-    private let host: Host
-    private let loop: any Loop
-    private let cancellation: RepairCancellation
-    /// Receives the counts since its last call, and the completed fraction of the range, from 0 to 1.
-    private let progress: @Sendable (RepairCounts, Double) -> Void
-    private var frame: HashFrame
+    private let channel: RepairChannel
+    private let time: any TimeSource
     /// Identifies this repair to the replicas. It is the start time on the monotonic clock.
     private let session: UInt64
-    /// Shared with the other ranges of the repair, or nil if this is the only one.
+    /// Shared with the other sessions of the repair, or nil to flush only for these ranges.
     private let cuts: RepairFlushTimes?
-    /// All data that the replicas had at this time is compared.
-    private var cutSeconds: Int64
-    /// The mutations that wait to be sent, by replica.
-    private var outgoing: [[[UInt8]]]
-    private var outgoingByteCount = 0
-    /// The number of partitions whose versions differed when they were hashed but not when they were fetched.
-    private var unresolvedCount = 0
-    /// By replica: the oldest completed truncation that it reported while the `outgoing` data was fetched.
-    private var truncations: [Int: Int64] = [:]
-    /// Receives the differences of each page that has any.
-    var foundDifferences: (([RowDifference]) -> Void)?
+    /// Receives the index of a target, its counts since the last call, and its completed fraction, from 0 to 1.
+    package var progress: (Int, RepairCounts, Double) -> Void = { _, _, _ in }
+    /// Receives the index of a target and the differences of each page that has any.
+    var foundDifferences: (Int, [RowDifference]) -> Void = { _, _ in }
 
     package init(
-        _ target: RepairTarget, _ strategy: RepairStrategy, local: NodeID, messenger: any Messenger, host: Host,
-        loop: any Loop, cuts: RepairFlushTimes? = nil, cancellation: RepairCancellation = RepairCancellation(),
-        progress: @escaping @Sendable (RepairCounts, Double) -> Void = { _, _ in }
+        _ targets: [RepairTarget], _ strategy: RepairStrategy, messenger: any Messenger, host: Host,
+        cuts: RepairFlushTimes? = nil, cancellation: RepairCancellation = RepairCancellation()
     ) {
-        self.target = target
-        self.strategy = strategy
-        self.local = local
-        self.messenger = messenger
-        self.host = host
-        self.loop = loop
-        self.cuts = cuts
-        self.cancellation = cancellation
-        self.progress = progress
-        let now: Int64 = host.time.wallSeconds
-        self.cutSeconds = now
+        (self.targets, self.strategy, self.cuts, self.time) = (targets, strategy, cuts, host.time)
+        self.channel = RepairChannel(messenger: messenger, host: host, loop: host.loops[0], cancellation: cancellation)
         self.session = host.time.monotonicNanoseconds
-        self.frame = HashFrame(nowSeconds: now, purgeSeconds: target.table.purge.comparisonStart(nowSeconds: now))
-        self.outgoing = target.replicas.map { _ in [] }
     }
 
-    /// Runs the repair. On return, the replicas are in sync as of its start, unless this is a preview.
+    /// Repairs at least one range, on loop 0. Its replicas are then in sync as of the start, unless this is a preview.
     ///
-    /// - Returns: the time of the cut, in seconds since 1970, if all owners of the range are known to be in sync as of
-    ///   then. Nil if some did not take part, the owners are changing, or a difference could not be resolved.
-    @discardableResult
-    package func run() async throws(RepairFailure) -> Int64? {
-        guard let tokens = target.range.tokens, target.replicas.count > 1 else { return nil }
-        var rest: ClosedRange<Token>? = tokens
-        let depth: UInt8 = try await cut(tokens)
-        while let pending = rest {
-            let leaves: [ClosedRange<Token>] = LeafGrid(tokens: pending, depth: depth)
-                .leaves(limit: RepairReplica.leafLimit)
-            guard let last = leaves.last else { break }
-            let responses: [HashedLeaves] = try await hash(pending.lowerBound...last.upperBound, depth)
-            let doneCount: Int = min(leaves.count, responses.map(\.hashes.count).min() ?? 0)
-            guard doneCount > 0 else { throw .participant(target.replicas[0], reason: "It returned no hashes") }
-            count(responses, doneCount)
-            let hashes: [[LeafHash]] = responses.map { Array($0.hashes.prefix(doneCount)) }
-            for run in LeafComparison.differences(hashes) {
-                try await compare(leaves[run.lowerBound].lowerBound...leaves[run.upperBound - 1].upperBound)
+    /// - Parameter ended: receives the indexes and outcomes of ranges soon after they have finished.
+    /// - Returns: the indexes of the ranges that were left for another session, because their cut had become too old.
+    package func run(ended: ([(index: Int, outcome: Outcome)]) async -> Void) async -> [Int] {
+        let all: [RangeRepair?] = targets.enumerated().map { RangeRepair($1, index: $0) }
+        await ended(all.indices.filter { all[$0] == nil }.map { ($0, .success(nil)) })
+        var open: [RangeRepair] = all.compactMap(\.self)
+        var left: [Int] = []
+        do throws(RepairFailure) {
+            try await cut(open)
+            let expiry = Deadline(RepairFlushTimes.lifetime, time)
+            while !open.isEmpty {
+                try await compare(open)
+                let compared: [RangeRepair] = open.filter(\.isCompared)
+                try await mark(compared)
+                open.removeAll(where: \.isCompared)
+                await ended(compared.map { ($0.index, RepairSession.outcome(of: $0)) })
+                guard expiry.hasPassed(time) else { continue }
+                left += open.filter { !$0.hasBegun }.map(\.index)
+                open.removeAll { !$0.hasBegun }
             }
-            let end: Token = leaves[doneCount - 1].upperBound
-            rest = end < tokens.upperBound ? Token(ordinal: end.ordinal + 1)...tokens.upperBound : nil
-            let done = Double(end.ordinal - tokens.lowerBound.ordinal)
-            progress(RepairCounts(), done / max(1, Double(tokens.upperBound.ordinal - tokens.lowerBound.ordinal)))
-        }
-        if strategy.isPreview || !target.isComplete || unresolvedCount > 0 { return nil }
-        return try await mark(tokens) ? cutSeconds : nil
+        } catch { await ended(open.map { ($0.index, .failure(error)) }) }
+        return left
     }
 
-    // MARK: Leaves
-
-    /// Has all replicas flush, and returns the depth of the leaf grid.
-    private func cut(_ tokens: ClosedRange<Token>) async throws(RepairFailure) -> UInt8 {
-        let now: UInt64 = host.time.monotonicNanoseconds
-        let recent: Int64? = self.cuts?.recent(target.table.id, target.replicas, nowNanoseconds: now)
-        cutSeconds = recent ?? host.time.wallSeconds
-        let extent: CutRequest.Extent = recent != nil ? .nothing : self.cuts == nil ? .range : .table
-        let body: [UInt8] = CutRequest(
-            scope: RepairScope(table: target.table.id, tokens: tokens), extent: extent, session: session,
-            isPreview: strategy.isPreview
-        ).encoded()
-        let cuts: [RepairMessage.Cut] = try await requestAll(.repairCut, allReplicas, body) {
-            (bytes) throws(DecodingError) in
-            try RepairMessage.Cut(decoding: bytes.span.bytes)
-        }
-        if extent == .table {
-            self.cuts?.note(target.table.id, target.replicas, asOfSeconds: cutSeconds, atNanoseconds: now)
-        }
-        var purge: TombstonePurge = target.table.purge
-        // A preview spreads nothing, and must not report tombstones that a replica has purged as differences.
-        if strategy.isPreview, purge.mode == .repair { purge.mode = .timeout }
-        let watermark: Int64 = cuts.map { $0.watermarkSeconds ?? .max }.max() ?? .max
-        frame = HashFrame(
-            nowSeconds: frame.nowSeconds,
-            purgeSeconds: purge.comparisonStart(nowSeconds: frame.nowSeconds, watermark: watermark))
-        var partitionCount: Double = 0
-        for (cut, share) in zip(cuts, target.shares) {
-            // Assume that a node's partitions are spread evenly over its ranges.
-            let part: Double = share > 0 ? min(1, target.range.share / share) : 1
-            partitionCount = max(partitionCount, Double(cut.partitionCount) * part)
-        }
-        let known: UInt8? = cuts.compactMap(\.depth).first
-        return LeafGrid.fitting(tokens, partitionCount: partitionCount, known: known).depth
+    private static func outcome(of range: RangeRepair) -> Outcome {
+        range.failure.map(Outcome.failure) ?? .success(range.isVerified ? range.cutSeconds : nil)
     }
 
-    private func hash(_ tokens: ClosedRange<Token>, _ depth: UInt8) async throws(RepairFailure) -> [HashedLeaves] {
-        let scope = RepairScope(table: target.table.id, tokens: tokens)
-        let body: [UInt8] = LeavesRequest(scope: scope, depth: depth, frame: frame, mode: strategy.mode).encoded()
-        var responses: [HashedLeaves?] = target.replicas.map { _ in nil }
-        for group in hashGroups {
-            let found = try await requestAll(.repairLeaves, group, body) { (bytes) throws(DecodingError) in
-                try HashedLeaves(decoding: bytes.span.bytes)
+    /// Sends a call for each range, and passes on each range with the decoded responses unless it has failed.
+    private func ask<Response>(
+        _ ranges: [RangeRepair], _ verb: Verb, body: (RangeRepair) -> [UInt8], decode: ([UInt8]) throws -> Response,
+        use: (RangeRepair, [Response]) -> Void
+    ) async throws(RepairFailure) {
+        var calls: [RepairCall] = []
+        for range in ranges {
+            calls.append(range.call(verb, body(range)))
+            if calls.count % RepairSession.rangesPerYield == 0 { await Task.yield() }
+        }
+        try await channel.complete(calls)
+        for (index, range) in ranges.enumerated() {
+            if let responses = range.responses(to: calls[index], decode) { use(range, responses) }
+            if (index + 1) % RepairSession.rangesPerYield == 0 { await Task.yield() }
+        }
+    }
+
+    /// Has all replicas flush.
+    private func cut(_ ranges: [RangeRepair]) async throws(RepairFailure) {
+        let (now, nowSeconds): (UInt64, Int64) = (time.monotonicNanoseconds, time.wallSeconds)
+        var flushing: Set<Int> = []
+        try await ask(ranges, .repairCut) { range in
+            let recent: Int64? = cuts?.recent(range.scope.table, range.target.replicas, nowNanoseconds: now)
+            range.cutSeconds = recent ?? nowSeconds
+            let extent: CutRequest.Extent = recent != nil ? .nothing : cuts == nil ? .range : .table
+            if extent == .table { flushing.insert(range.index) }
+            return CutRequest(scope: range.scope, extent: extent, session: session, isPreview: strategy.isPreview)
+                .encoded()
+        } decode: {
+            try RepairMessage.Cut(decoding: $0.span.bytes)
+        } use: { range, responses in
+            if flushing.contains(range.index) {
+                cuts?.note(range.scope.table, range.target.replicas, asOfSeconds: nowSeconds, atNanoseconds: now)
             }
-            for (index, response) in zip(group, found) { responses[index] = response }
+            range.prepare(responses, nowSeconds: nowSeconds, isPreview: strategy.isPreview)
         }
-        return responses.compactMap { $0 }
     }
 
-    private var allReplicas: [Int] { Array(target.replicas.indices) }
+    /// Compares the next leaves of as many ranges as one round trip allows, and repairs those that differ.
+    private func compare(_ ranges: [RangeRepair]) async throws(RepairFailure) {
+        try await channel.advance(ranges.compactMap { $0.nextLeaves(strategy.mode) }, in: hashGroups)
+        var spans: [(range: RangeRepair, span: RowSpan)] = []
+        var differingCount: Int = 0
+        // The other ranges keep their leaves for the next round, so that a stale replica does not hold up all progress.
+        for range in ranges where differingCount < RepairReplica.leafLimit && range.hasLeaves {
+            let found: (spans: [RowSpan], leafCount: Int) = range.compareLeaves()
+            spans += found.spans.map { (range, $0) }
+            differingCount += found.leafCount
+            await Task.yield()
+        }
+        let exchange = RowExchange(
+            channel: channel, isPreview: strategy.isPreview, found: { [self] in foundDifferences($0.index, $1) },
+            progress: { [self] in report($0, share: 0) })
+        try await exchange.run(spans)
+        for range in ranges where range.hasBegun { report(range, share: range.doneShare) }
+    }
 
-    /// The groups of replicas that hash concurrently.
-    private var hashGroups: [[Int]] {
+    private func report(_ range: RangeRepair, share: Double) {
+        progress(range.index, range.counts, share)
+        range.counts = RepairCounts()
+    }
+
+    /// Divides replicas into groups that hash concurrently.
+    private func hashGroups(_ nodes: [NodeID]) -> [[NodeID]] {
         switch strategy.parallelism {
-        case .parallel: return [allReplicas]
-        case .sequential: return allReplicas.map { [$0] }
+        case .parallel: return [nodes]
+        case .sequential: return nodes.map { [$0] }
         case .datacenterParallel:
-            var groups: [[Int]] = []
-            for index in allReplicas {
-                let groupIndex: Int? = groups.firstIndex { group in
-                    !group.contains { target.datacenters[$0] == target.datacenters[index] }
-                }
-                if let groupIndex { groups[groupIndex].append(index) } else { groups.append([index]) }
+            let datacenters: [NodeID: String] = Dictionary(targets.flatMap { zip($0.replicas, $0.datacenters) }) { $1 }
+            var groups: [[NodeID]] = []
+            for node in nodes {
+                let free: Int? = groups.firstIndex { !$0.contains { datacenters[$0] == datacenters[node] } }
+                if let free { groups[free].append(node) } else { groups.append([node]) }
             }
             return groups
         }
     }
 
-    private func count(_ responses: [HashedLeaves], _ doneCount: Int) {
-        var counts = RepairCounts()
-        for index in 0..<doneCount {
-            let largest: UInt64 = responses.map { $0.hashes[index].unitCount }.max() ?? 0
-            RepairCounts.add(Int(clamping: largest), to: &counts.rowsCompared)
-        }
-        for response in responses {
-            RepairCounts.add(response.readByteCount, to: &counts.bytesRead)
-            RepairCounts.add(response.wrongCount, to: &counts.wrongLeaves)
-        }
-        progress(counts, 0)
-    }
-
-    // MARK: Units
-
-    /// Compares the units of differing leaves page by page, and sends each replica what it lacks.
-    private func compare(_ tokens: ClosedRange<Token>) async throws(RepairFailure) {
-        let scope = RepairScope(table: target.table.id, tokens: tokens)
-        var mark: ReadMark?
-        repeat {
-            let body: [UInt8] = RowHashesRequest(scope: scope, frame: frame, after: mark).encoded()
-            let comparison: RowComparison = try await comparePage(body)
-            if let covered = comparison.covered, let mark, !mark.precedes(covered, isReversed: false) {
-                throw .participant(target.replicas[0], reason: "A page of hashes made no progress")
-            }
-            mark = comparison.covered
-            var counts = RepairCounts()
-            counts.differences = comparison.differences.count
-            progress(counts, 0)
-            if !comparison.differences.isEmpty { foundDifferences?(comparison.differences) }
-            let wasResolved: Bool = unresolvedCount == 0
-            if !strategy.isPreview { try await exchange(comparison.differences) }
-            if wasResolved, unresolvedCount > 0 {
-                // Usually a write was in flight, and has changed the hashes since. A busy range always has some.
-                try await send()
-                let later: [RowDifference] = try await comparePage(body).differences
-                unresolvedCount = Set(later).intersection(comparison.differences).count
-            }
-        } while mark != nil
-        try await send()
-    }
-
-    private func comparePage(_ request: [UInt8]) async throws(RepairFailure) -> RowComparison {
-        let pages: [RowHashPage] = try await requestAll(.repairUnits, allReplicas, request) {
-            (bytes) throws(DecodingError) in
-            try RowHashPage(decoding: bytes.span.bytes)
-        }
-        return RowComparison(pages)
-    }
-
-    /// Fetches every replica's version of the units that differ, and prepares what each replica lacks.
+    /// Sends the new watermarks to all replicas. A replica that misses one just keeps tombstones longer.
     ///
-    /// Equal hashes do not mean equal versions: tombstones that may be purged are not hashed. A replica that has the only
-    /// tombstone of a cell looks like one that never had the cell.
-    private func exchange(_ differences: [RowDifference]) async throws(RepairFailure) {
-        var rest: ArraySlice<RowFetchEntry> = RowFetchEntry.entries(of: differences)[...]
-        let messenger: any Messenger = self.messenger
-        while let first = rest.first {
-            let request = FetchRequest(table: target.table.id, entries: Array(rest.prefix(RepairSession.entryLimit)))
-            let found: [(truncation: Int64, fragments: [[UInt8]])?] = try await requestAll(allReplicas) { node in
-                try await RepairFetch(messenger: messenger, node: node, timeout: RepairSession.requestTimeout).run(
-                    request)
-            } decode: { (bytes) throws(DecodingError) in
-                bytes.isEmpty ? nil : try Fragments.fetched(bytes)
-            }
-            let responses: [[[UInt8]]] = found.map { $0?.fragments ?? [] }
-            if let emptyIndex = responses.firstIndex(where: \.isEmpty) {
-                guard first.unitCount > 1 else {
-                    throw .participant(target.replicas[emptyIndex], reason: "It returned no data")
-                }
-                rest = (first.units + Array(rest.dropFirst()))[...]
-                continue
-            }
-            for (index, response) in found.enumerated() {
-                truncations[index] = min(response?.truncation ?? .max, truncations[index] ?? .max)
-            }
-            let doneCount: Int = min(request.entries.count, responses.map(\.count).min() ?? 0)
-            for index in 0..<doneCount { try merge(responses.map { $0[index] }) }
-            rest = rest.dropFirst(doneCount)
-            if outgoingByteCount >= Fragments.byteLimit { try await send() }
-        }
-    }
-
-    /// Prepares what each replica lacks of one entry.
-    private func merge(_ fragments: [[UInt8]]) throws(RepairFailure) {
-        let pages: [ReadPage] = fragments.map { fragment in
-            var writer = ByteWriter(capacity: fragment.count + 4)
-            Fragments.write(fragment, to: &writer)
-            return ReadPage(
-                covered: nil, liveRowCount: 0, tombstoneCount: 0, digest: PageDigest(), fragments: writer.array())
-        }
-        let repairs: [[[UInt8]]]
-        do throws(StorageError) {
-            repairs = try PageRepair.repairs(
-                of: pages, upTo: nil, table: target.table.id, isReversed: false,
-                byteLimit: RepairSession.mutationByteLimit)
-        } catch {
-            throw .participant(target.replicas[0], reason: "Versions of a row cannot be merged: \(error)")
-        }
-        if repairs.allSatisfy(\.isEmpty) { unresolvedCount += 1 }
-        for (index, mutations) in repairs.enumerated() {
-            outgoing[index] += mutations
-            outgoingByteCount += mutations.reduce(0) { $0 + $1.count }
-        }
-    }
-
-    private func send() async throws(RepairFailure) {
-        let span = TruncationSpan(Array(truncations.values))
-        let lagging: [Int] = truncations.filter { $0.value < span.newest }.keys.sorted()
-        truncations = [:]
-        guard outgoingByteCount > 0 || span.isMixed else { return }
-        if span.isMixed {
-            // An empty apply notifies replicas of the truncation that they have missed. It comes first, because the others
-            // reject all rows until those have adopted it.
-            let body: [UInt8] = Fragments.apply([], of: span, to: target.table.id)
-            _ = try await requestAll(.repairApply, lagging, body) { (_) throws(DecodingError) in }
-        }
-        for index in allReplicas {
-            var rest: ArraySlice<[UInt8]> = outgoing[index][...]
-            outgoing[index] = []
-            while !rest.isEmpty {
-                var part: ArraySlice<[UInt8]> = rest.prefix(1)
-                var byteCount: Int = part.first?.count ?? 0
-                while part.count < rest.count, byteCount < Fragments.byteLimit {
-                    part = rest.prefix(part.count + 1)
-                    byteCount += part.last?.count ?? 0
-                }
-                let body: [UInt8] = Fragments.apply(part, of: span, to: target.table.id)
-                _ = try await requestAll(.repairApply, [index], body) { (_) throws(DecodingError) in }
-                var counts = RepairCounts()
-                counts.rowsStreamed = part.reduce(0) { $0 + Fragments.rowCount($1) }
-                counts.bytesStreamed = byteCount
-                progress(counts, 0)
-                rest = rest.dropFirst(part.count)
-            }
-        }
-        outgoingByteCount = 0
-    }
-
-    /// Sends the new watermark to all replicas. A replica that misses it just keeps tombstones longer.
-    ///
-    /// - Returns: false if a replica cannot vouch, or knows of other owners. Those owners may have streamed from a
-    ///   replica before it was repaired, so no watermark is set.
-    private func mark(_ tokens: ClosedRange<Token>) async throws(RepairFailure) -> Bool {
-        var mark = RepairMark(
-            scope: RepairScope(table: target.table.id, tokens: tokens),
-            watermarkSeconds: target.table.purge.watermark(ofCutAt: cutSeconds), cutSeconds: cutSeconds,
-            owners: target.replicas, isFinal: false, session: session)
+    /// A range gets none if a replica cannot vouch, or knows of other owners. Those owners may have streamed from a
+    /// replica before it was repaired.
+    private func mark(_ ranges: [RangeRepair]) async throws(RepairFailure) {
+        if strategy.isPreview { return }
+        var open: [RangeRepair] = ranges.filter { $0.failure == nil && $0.target.isComplete && !$0.isUnresolved }
+        var agreed: [RangeRepair] = []
         // A stream source knows of a ring change before it streams. So once all replicas agree, everything that this
         // repair has written is in place before any new owner streams from them.
-        for attempt in 1...RepairSession.markAttemptLimit {
-            let responses: [RepairReplica.MarkResponse] = try await send(mark)
-            if responses.allSatisfy({ $0 == .agreed }) { break }
-            guard !responses.contains(.cannotVouch), attempt < RepairSession.markAttemptLimit else { return false }
-            do throws(CancellationError) { try await host.time.sleep(for: RepairSession.markRetryDelay) } catch {
-                throw .cancelled
+        for attempt in 1...RepairSession.markAttemptLimit where !open.isEmpty {
+            do throws(CancellationError) {
+                if attempt > 1 { try await time.sleep(for: RepairSession.markRetryDelay) }
+            } catch { throw .cancelled }
+            var undecided: [RangeRepair] = []
+            try await mark(open, isFinal: false) { range, responses in
+                if responses.allSatisfy({ $0 == .agreed }) { return agreed.append(range) }
+                if !responses.contains(.cannotVouch) { undecided.append(range) }
             }
+            open = undecided
         }
-        mark.isFinal = true
-        return try await send(mark).allSatisfy { $0 == .agreed }
-    }
-
-    private func send(_ mark: RepairMark) async throws(RepairFailure) -> [RepairReplica.MarkResponse] {
-        try await requestAll(.repairMark, allReplicas, mark.encoded()) { (bytes) throws(DecodingError) in
-            bytes.first.flatMap { RepairReplica.MarkResponse(rawValue: $0) } ?? .cannotVouch
+        try await mark(agreed, isFinal: true) { range, responses in
+            range.isVerified = responses.allSatisfy { $0 == .agreed }
         }
     }
 
-    // MARK: Requests
+    private func mark(_ ranges: [RangeRepair], isFinal: Bool, use: (RangeRepair, [RepairReplica.MarkResponse]) -> Void)
+        async throws(RepairFailure)
+    {
+        try await ask(
+            ranges, .repairMark,
+            body: { range in
+                RepairMark(
+                    scope: range.scope, watermarkSeconds: range.target.table.purge.watermark(ofCutAt: range.cutSeconds),
+                    cutSeconds: range.cutSeconds, owners: range.target.replicas, isFinal: isFinal, session: session
+                ).encoded()
+            }, decode: { $0.first.flatMap(RepairReplica.MarkResponse.init) ?? .cannotVouch }, use: use)
+    }
+}
 
-    /// Sends the same request to several replicas concurrently, and returns their responses in the same order.
-    private func requestAll<Response: Sendable>(
-        _ verb: Verb, _ indexes: [Int], _ body: [UInt8], _ decode: ([UInt8]) throws(DecodingError) -> Response
-    ) async throws(RepairFailure) -> [Response] {
-        let messenger: any Messenger = self.messenger
-        return try await requestAll(
-            indexes,
-            request: { try await messenger.request(verb, body, to: $0, timeout: RepairSession.requestTimeout) },
-            decode: decode)
+/// How many ranges the next session begins. Large ranges leave the others waiting, whose cuts are then wasted.
+package struct RepairSessionSize: Sendable {
+    private var rangeCount: Int
+    private let limit: Int
+
+    package init(limit: Int = 16_384) { (self.rangeCount, self.limit) = (limit, limit) }
+
+    /// Without bundles, a replica flushes for each request, and remembers few cuts.
+    package func rangeCount(over messenger: any Messenger) -> Int {
+        messenger.formats < .repairBundles ? 1 : rangeCount
     }
 
-    private func requestAll<Response: Sendable>(
-        _ indexes: [Int], request: @escaping @Sendable (NodeID) async throws -> [UInt8],
-        decode: ([UInt8]) throws(DecodingError) -> Response
-    ) async throws(RepairFailure) -> [Response] {
-        if cancellation.isCancelled || Task.isCancelled { throw .cancelled }
-        let nodes: [NodeID] = indexes.map { target.replicas[$0] }
-        let requests = RequestFanOut<NodeID, [UInt8]>("repair", to: nodes, on: loop, of: host, request)
-        var responses: [Response] = []
-        var failure: RepairFailure?
-        for (node, result) in zip(nodes, await requests.results()) {
-            do {
-                responses.append(try decode(try result.get()))
-            } catch {
-                failure = failure ?? .participant(node, reason: RepairSession.describe(error))
-            }
-        }
-        if cancellation.isCancelled { throw .cancelled }
-        if let failure { throw failure }
-        return responses
-    }
-
-    private static func describe(_ error: any Error) -> String {
-        switch error {
-        case MessageFailure.refused(_, _, let reason): reason
-        case MessageFailure.unreachable: "It cannot be reached"
-        case MessageFailure.timedOut: "It did not respond in time"
-        case MessageFailure.overloaded: "Too many messages are queued for it"
-        case MessageFailure.closed: "This node is stopping"
-        case let error as DecodingError: "Its response cannot be decoded: \(error)"
-        default: "\(error)"
+    package mutating func note(begunCount: Int, leftCount: Int) {
+        if leftCount > 0 {
+            rangeCount = max(1, begunCount - leftCount)
+        } else if begunCount >= rangeCount {
+            rangeCount = min(limit, 2 * rangeCount)
         }
     }
 }

@@ -49,12 +49,15 @@ package final class RepairWatermarks: Sendable {
     package func note(_ table: UUID, _ tokens: ClosedRange<Token>, repairedAtSeconds seconds: Int64) {
         invariant(seconds != RepairWatermarks.imported, "a repair's time is not mistaken for an import")
         noted.withLock { $0[table, default: TokenTimeMap()].raise(tokens, to: seconds) }
-        known.change(table) { $0.raise(tokens, to: seconds) }
+        known.change(table, isUrgent: false) { $0.raise(tokens, to: seconds) }
     }
 
     func noteCut(_ table: UUID, _ tokens: ClosedRange<Token>, atSeconds seconds: Int64) {
-        cuts.change(table) { $0.set(tokens, to: seconds) }
+        cuts.change(table, isUrgent: false) { $0.set(tokens, to: seconds) }
     }
+
+    /// Returns when the replicas of each token were last compared.
+    func cuts(of table: UUID) -> TokenTimeMap { cuts[table] ?? TokenTimeMap() }
 
     /// Returns when this node took part in the repair that gave a range this watermark, or nil if it has a different
     /// one.
@@ -219,6 +222,13 @@ package final class RepairWatermarks: Sendable {
         noted.withLock { noted in noted = noted.filter { tables.contains($0.key) } }
         foreign.withLock { foreign in foreign = foreign.filter { tables.contains($0.key) } }
         holds.keep(only: tables)
+    }
+
+    var isCheapToSave: Bool { known.isCheapToSave }
+
+    /// Persists the watermarks at the pace that their size allows. Called once in each period, on loop 0.
+    func savePeriodically() async throws(MetadataError) {
+        if known.isDueAfterPeriod() { try await save() }
     }
 
     /// Persists the watermarks. Must be called on loop 0.

@@ -99,6 +99,7 @@ package struct RowHashPage: Sendable, Equatable {
 package final class RowHashPageWriter: @unchecked Sendable {
     private var hasher: RowHasher
     private let mark: ReadMark?
+    private let last: ReadMark?
     private var partitions: [RowHashPage.Partition] = []
     private var byteCount = 0
     private var covered: ReadMark?
@@ -108,8 +109,13 @@ package final class RowHashPageWriter: @unchecked Sendable {
 
     private static let rowsPerYield = 128
 
-    /// - Parameter mark: where the previous page ended.
-    package init(_ frame: HashFrame, after mark: ReadMark?, byteLimit: Int = RowHashPage.byteLimit) {
+    /// - Parameters:
+    ///   - mark: where the previous page ended.
+    ///   - last: the end of the last page, if that is before the end of the cursors.
+    package init(
+        _ frame: HashFrame, after mark: ReadMark?, through last: ReadMark? = nil, byteLimit: Int = RowHashPage.byteLimit
+    ) {
+        self.last = last
         self.hasher = RowHasher(frame)
         self.mark = mark
         self.byteLimit = byteLimit
@@ -125,10 +131,12 @@ package final class RowHashPageWriter: @unchecked Sendable {
             case .blocked: try await cursor.load()
             case .end: return endPartition()
             case .partition:
+                if endsBefore(cursor, isRow: false) { return }
                 endPartition()
                 if isFull { return }
                 try begin(cursor)
             case .row:
+                if endsBefore(cursor, isRow: true) { return }
                 readByteCount += cursor.row.count
                 if let hash = try hasher.row(cursor.clustering, cursor.row) { add(cursor, hash) }
             }
@@ -143,6 +151,15 @@ package final class RowHashPageWriter: @unchecked Sendable {
 
     package func page() -> RowHashPage {
         RowHashPage(covered: covered, partitions: partitions.filter { $0.head != nil || !$0.rows.isEmpty })
+    }
+
+    /// Ends the last page if the cursor has passed `last`.
+    private func endsBefore(_ cursor: ReadCursor, isRow: Bool) -> Bool {
+        guard let last, cursor.token >= last.token else { return false }
+        let keys: Int = cursor.token > last.token ? 1 : last.key.withUnsafeBytes { ByteOrder.compare(cursor.key, $0) }
+        let rows: Int? = isRow ? last.clustering?.withUnsafeBytes { ByteOrder.compare(cursor.clustering, $0) } : nil
+        isFull = keys > 0 || keys == 0 && rows ?? 0 > 0
+        return isFull
     }
 
     private func begin(_ cursor: ReadCursor) throws(StorageError) {

@@ -26,7 +26,7 @@ struct StreamPeer: Sendable {
     /// - Parameter isOptional: whether older releases lack the verb. Their response counts as empty.
     /// - Throws: `StreamRequestError`.
     func send(_ verb: Verb, _ body: [UInt8], isOptional: Bool = false) async throws -> [UInt8] {
-        var backoff: Duration = settings.retryDelay
+        var backoff = Backoff(from: settings.retryDelay, to: settings.retryDelay * 16)
         var start: UInt64 = host.time.monotonicNanoseconds
         while true {
             try checkCancellation()
@@ -53,15 +53,12 @@ struct StreamPeer: Sendable {
             guard Duration.nanoseconds(Int64(clamping: waited)) < settings.retryTimeout else {
                 throw fail { .unreachable(peer: $0, table: $1, reason: StreamPeer.describe(failure)) }
             }
-            try await sleep(backoff)
-            backoff = min(backoff * 2, settings.retryDelay * 16)
+            try await sleep(backoff.next())
         }
     }
 
     func sleep(_ duration: Duration) async throws {
-        do throws(CancellationError) {
-            try await host.time.sleep(for: duration)
-        } catch { throw StreamRequestError.failure(.cancelled) }
+        guard await host.time.tick(duration) else { throw StreamRequestError.failure(.cancelled) }
     }
 
     func checkCancellation() throws(StreamRequestError) {

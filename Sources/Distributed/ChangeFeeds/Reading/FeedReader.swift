@@ -171,10 +171,11 @@ package struct FeedReader {
     /// Waits until the newest change of a status is settled, and returns the settled time.
     private mutating func waitUntilSettled(_ status: FeedStatus) async throws -> Int64 {
         let deadline: Duration = now + min(FeedReader.settleTimeout, request.timeout)
-        var (settled, pollInterval): (Int64, Duration) = (status.settled, .milliseconds(1))
+        var (settled, backoff): (Int64, Backoff) = (
+            status.settled, Backoff(from: .milliseconds(1), to: FeedReader.maximumPollInterval)
+        )
         while settled < status.newest, now < deadline {
-            try await time.sleep(for: pollInterval)
-            pollInterval = min(pollInterval * 2, FeedReader.maximumPollInterval)
+            try await backoff.sleep(time)
             settled = try await fetchStatus().settled
         }
         return settled

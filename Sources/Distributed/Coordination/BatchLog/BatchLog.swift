@@ -87,10 +87,7 @@ package final class BatchLog: Sendable {
     package func start() {
         let started: any BackgroundWork = host.background.run("batch log", on: host.loops[0]) { [self] in
             var unread: [Int] = await findStored(on: Array(node.shards.indices))
-            while true {
-                do throws(CancellationError) {
-                    try await host.time.sleep(for: options.period)
-                } catch { return }
+            while await host.time.tick(options.period) {
                 unread = await findStored(on: unread)
                 await replay()
             }

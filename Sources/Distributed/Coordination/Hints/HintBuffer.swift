@@ -40,6 +40,9 @@ final class HintBuffer: @unchecked Sendable {
     private(set) var byteCount = 0
     /// Whether a flush has been requested since the last `drain`.
     var isFlushRequested = false
+    var coordinated: CoordinatedTables.Cache
+
+    init(_ tables: CoordinatedTables) { self.coordinated = CoordinatedTables.Cache(tables) }
 
     func run(for id: NodeID) -> HintRun? { runs[id] }
 

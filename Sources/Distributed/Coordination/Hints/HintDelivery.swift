@@ -6,7 +6,7 @@ import Storage
 /// Delivers hints to replicas that are up, oldest file first. While this node is leaving, it also hands the hints for
 /// replicas that are down to its successor.
 ///
-/// Each replica has at most one session, which keeps a few batches in flight and obeys the throttle. Delivery is at
+/// Each replica has at most one session, which keeps a window of bytes in flight and obeys the throttle. Delivery is at
 /// least once: a file is deleted when all of it is acknowledged, and an interrupted session later resumes after the
 /// last acknowledged batch. Missing sessions start after each flush of the store and whenever a replica comes up.
 ///
@@ -36,7 +36,7 @@ package final class HintDelivery: @unchecked Sendable {
     private let messenger: any Messenger
     private let liveness: Liveness
     private let time: any TimeSource
-    private let background: any Background
+    private let host: Host
     private let loop: any Loop
     private let tableExists: @Sendable (UUID) -> Bool
     private let truncatedAt: @Sendable (UUID) -> Int64?
@@ -44,7 +44,7 @@ package final class HintDelivery: @unchecked Sendable {
     private let missed: MissedWrites?
     private let clock: DataClock?
 
-    private var sessions: [NodeID: any BackgroundWork] = [:]
+    private var sessions: [NodeID: Job] = [:]
     private var isRunning = false
     private var isPaused = false
     /// The node that takes over the hints for replicas that are down.
@@ -73,7 +73,7 @@ package final class HintDelivery: @unchecked Sendable {
         self.messenger = messenger
         self.liveness = liveness
         self.time = host.time
-        self.background = host.background
+        self.host = host
         self.loop = host.loops[0]
         self.tableExists = tableExists
         self.truncatedAt = truncatedAt
@@ -167,7 +167,13 @@ package final class HintDelivery: @unchecked Sendable {
         for replicaFiles in store.sortedReplicaFiles where !replicaFiles.files.isEmpty {
             let id: NodeID = replicaFiles.target.id
             guard sessions[id] == nil, mayDeliver(to: id) else { continue }
-            sessions[id] = background.run("deliver hints", on: loop) { [self] in
+            sessions[id] = host.startJob("hint delivery", of: id.description) { [self] job in
+                let total: Int = replicaFiles.files.reduce(0) { $0 + $1.byteCount - $1.deliveredOffset }
+                job.measure { [self] in
+                    await loop.value {
+                        (max(0, total - replicaFiles.files.reduce(0) { $0 + $1.byteCount - $1.deliveredOffset }), total)
+                    }
+                }
                 await deliverAll(replicaFiles)
                 sessions[id] = nil
             }
@@ -188,13 +194,14 @@ package final class HintDelivery: @unchecked Sendable {
 
     private func deliverAll(_ replicaFiles: ReplicaHintFiles) async {
         var former: HintFileName?
+        var windowByteCount: Int = HintSendWindow.smallestByteCount
         while mayDeliver(to: replicaFiles.target.id) {
             await store.gate.enter()
             let next: HintFile? = await replicaFiles.nextFile(after: former)
             store.gate.leave()
             guard let file = next else { return }
             former = file.name
-            switch await deliver(file, of: replicaFiles) {
+            switch await deliver(file, of: replicaFiles, &windowByteCount) {
             case .delivered:
                 await store.gate.enter()
                 await replicaFiles.remove(file.name)
@@ -212,13 +219,15 @@ package final class HintDelivery: @unchecked Sendable {
     }
 
     /// Delivers one file, resuming where the last session stopped.
-    private func deliver(_ file: HintFile, of replicaFiles: ReplicaHintFiles) async -> Outcome {
+    private func deliver(_ file: HintFile, of replicaFiles: ReplicaHintFiles, _ windowByteCount: inout Int) async
+        -> Outcome
+    {
         let path: String = replicaFiles.path(file.name.name)
         do throws(DiskError) {
             let opened = try await store.disk.open(path, .read)
             let outcome: Outcome
             do throws(DiskError) {
-                outcome = try await deliver(file, from: opened, of: replicaFiles)
+                outcome = try await deliver(file, from: opened, of: replicaFiles, &windowByteCount)
             } catch {
                 await opened.close()
                 throw error
@@ -239,7 +248,7 @@ package final class HintDelivery: @unchecked Sendable {
     }
 
     private func deliver(
-        _ file: HintFile, from opened: any DiskFile, of replicaFiles: ReplicaHintFiles
+        _ file: HintFile, from opened: any DiskFile, of replicaFiles: ReplicaHintFiles, _ windowByteCount: inout Int
     ) async throws(DiskError) -> Outcome {
         var reader = HintFileReader(salt: file.head.salt, offset: file.deliveredOffset)
         if let key = file.head.key {
@@ -250,7 +259,8 @@ package final class HintDelivery: @unchecked Sendable {
         }
         var sendWindow = HintSendWindow(
             replicaFiles: replicaFiles, file: file.name,
-            progressIntervalByteCount: HintDelivery.progressIntervalByteCount)
+            progressIntervalByteCount: HintDelivery.progressIntervalByteCount, windowByteCount: windowByteCount)
+        defer { windowByteCount = sendWindow.windowByteCount }
         var shouldContinue = true
         while shouldContinue, reader.offset < file.byteCount {
             let start: Int = reader.offset
@@ -307,10 +317,11 @@ package final class HintDelivery: @unchecked Sendable {
             let end: Int = entries[next - 1].end
             index = next
             guard await waitForThrottle(byteCount) else { return false }
-            while sendWindow.count >= max(1, store.options.batchesInFlight) {
+            let limit: Int = store.options.inFlightByteCount / max(1, sessions.count)
+            while sendWindow.hasResponse || !sendWindow.hasRoom(for: byteCount, limit: limit) {
                 guard await sendWindow.awaitResponses(all: false) else { return false }
             }
-            sendWindow.add(end: end, send(hints, to: id))
+            sendWindow.add(end: end, byteCount: byteCount, send(hints, to: id))
         }
         return true
     }
@@ -358,13 +369,15 @@ package final class HintDelivery: @unchecked Sendable {
         }
         counters.truncatedTableHints += chosen.count - hints.count
         guard !hints.isEmpty else {
-            inFlight.isAcknowledged = true
+            (inFlight.isAcknowledged, inFlight.duration) = (true, .zero)
             return inFlight
         }
         let bytes: [UInt8] = HintBatch(target: redirect(of: id) ?? id, hints: hints).bytes
         let timeout: Duration = store.options.batchTimeout
         let receiver: NodeID = receiver(of: id) ?? id
-        inFlight.work = background.run("hint batch", on: loop) { [self] in
+        inFlight.work = host.background.run("hint batch", on: loop) { [self] in
+            let start: UInt64 = time.monotonicNanoseconds
+            defer { inFlight.duration = .nanoseconds(time.monotonicNanoseconds &- start) }
             do throws(MessageFailure) {
                 let response: [UInt8] = try await messenger.request(.hint, bytes, to: receiver, timeout: timeout)
                 inFlight.isAcknowledged = true
@@ -373,6 +386,7 @@ package final class HintDelivery: @unchecked Sendable {
                 counters.delivered += hints.count - malformedCount
             } catch {
                 if error == .timedOut(receiver) { counters.timedOutBatches += 1 } else { counters.failedBatches += 1 }
+                sessions[id]?.note(error: "\(error)")
             }
         }
         return inFlight
@@ -396,58 +410,5 @@ package final class HintDelivery: @unchecked Sendable {
         } catch {
             return false
         }
-    }
-}
-
-/// A batch of hints in flight.
-///
-/// `Sendable` is unchecked because all uses are on loop 0.
-private final class InFlightHintBatch: @unchecked Sendable {
-    var isAcknowledged = false
-    var work: (any BackgroundWork)?
-}
-
-/// The in-flight batches of one hint file, in the order in which they were sent.
-private struct HintSendWindow {
-    private let replicaFiles: ReplicaHintFiles
-    private let file: HintFileName
-    private let progressIntervalByteCount: Int
-    private var batches: [(end: Int, inFlight: InFlightHintBatch)] = []
-    private var acknowledgedOffset = 0
-    private var savedOffset = 0
-    private var hasFailed = false
-
-    init(replicaFiles: ReplicaHintFiles, file: HintFileName, progressIntervalByteCount: Int) {
-        self.replicaFiles = replicaFiles
-        self.file = file
-        self.progressIntervalByteCount = progressIntervalByteCount
-    }
-
-    var count: Int { batches.count }
-
-    mutating func add(end: Int, _ inFlight: InFlightHintBatch) {
-        batches.append((end, inFlight))
-    }
-
-    /// Waits for the oldest batch, or for all. Returns false if any batch so far was not acknowledged. Progress stops
-    /// before the first such batch.
-    mutating func awaitResponses(all: Bool) async -> Bool {
-        while !batches.isEmpty {
-            let oldest = batches.removeFirst()
-            await oldest.inFlight.work?.wait()
-            if !oldest.inFlight.isAcknowledged { hasFailed = true }
-            if !hasFailed {
-                acknowledgedOffset = oldest.end
-                let savesProgress: Bool = acknowledgedOffset - savedOffset >= progressIntervalByteCount
-                if savesProgress { savedOffset = acknowledgedOffset }
-                await replicaFiles.setDelivered(file, offset: acknowledgedOffset, savesProgress: savesProgress)
-            }
-            if !all { return !hasFailed }
-        }
-        if all, acknowledgedOffset > savedOffset {
-            savedOffset = acknowledgedOffset
-            await replicaFiles.saveProgress(file)
-        }
-        return !hasFailed
     }
 }

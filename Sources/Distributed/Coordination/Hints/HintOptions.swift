@@ -34,7 +34,10 @@ package struct HintOptions: Sendable {
     package var throttleBytesPerSecond: Int = 1_024 << 10
     package var batchTimeout: Duration = .seconds(10)
     package var batchByteCount: Int = 64 << 10
-    package var batchesInFlight = 2
+    /// The limit on unacknowledged hints for one replica. It fills a link of 100 MB/s with a round trip of 80 ms.
+    package var inFlightByteCount: Int = 8 << 20
+    /// A table leaves the inventory after one or two such periods without writes. It exceeds the write timeouts.
+    package var quietPeriod: Duration = .seconds(10)
 
     package init(directory: String) {
         self.directory = directory

@@ -11,7 +11,7 @@ extension HintStore {
     func findFiles() async throws(DiskError) {
         try await disk.createDurableDirectory(options.directory)
         let names: [String] = try await disk.list(options.directory)
-        mayHaveLostHints = names.contains(HintStore.unwrittenName)
+        if names.contains(HintStore.unwrittenName) { loss = .unknown }
         for text in names {
             guard let name = HintFileName(text) else { continue }
             nextNumber = max(nextNumber, name.number &+ 1)
@@ -28,6 +28,9 @@ extension HintStore {
             if !names.contains("\(stem)\(HintFileName.fileSuffix)") { await removeFile("\(options.directory)/\(text)") }
         }
         await compareWithInventory()
+        // A second crash may come before the marks of the first are saved.
+        if case .crash(let tables)? = loss { tables.forEach(coordinated.note) }
+        hasEarlierFiles = loss == .unknown || !unopened.isEmpty || sortedReplicaFiles.contains { !$0.files.isEmpty }
     }
 
     /// Reports the files that the last process left and that are missing or shorter now.
@@ -41,11 +44,12 @@ extension HintStore {
             // Treat an unreadable inventory like an unclean shutdown.
             inventory = HintInventory(isClosed: false)
         }
-        if !inventory.isClosed { mayHaveLostHints = true }
+        // Without the marker file, the whole directory has been lost.
+        if !inventory.isClosed { loss = loss == nil ? .unknown : inventory.tables.map(Loss.crash) ?? .unknown }
         for (name, expected) in inventory.byteCounts.sorted(by: { $0.key < $1.key }) {
             let found: Int = filesByReplica[name.target]?.files.first { $0.name == name }?.byteCount ?? 0
             guard found < expected else { continue }
-            mayHaveLostHints = true
+            loss = .unknown
             report(.missing(path: "\(options.directory)/\(name.name)", byteCount: found, expected: expected))
         }
     }
@@ -53,7 +57,12 @@ extension HintStore {
     /// Stores the inventory: the current files if `isClosed`, or else a mark that the node is running. On loop 0.
     func storeInventory(isClosed: Bool) async {
         guard let directory = options.inventoryDirectory else { return }
+        await inventoryGate.enter()
+        defer { inventoryGate.leave() }
+        guard !isInventoryClosed else { return }
+        (isInventoryClosed, isInventoryDue) = (isClosed, false)
         var inventory = HintInventory(isClosed: isClosed)
+        if !isClosed, !hasEarlierFiles, counters.lost == 0 { inventory.tables = coordinated.all }
         if isClosed {
             for file in sortedReplicaFiles.flatMap(\.files) { inventory.byteCounts[file.name] = file.byteCount }
         }
@@ -62,7 +71,15 @@ extension HintStore {
             try await record.store(inventory.payload)
         } catch {
             report(.failed(path: record.path, reason: "\(error)"))
+            isInventoryDue = true
         }
+    }
+
+    /// Forgets the tables without recent writes, unless hints are pending. On loop 0.
+    func forgetQuietTables() async {
+        let isIdle: Bool = await backlog().isEmpty && unopened.isEmpty
+        if isIdle, coordinated.rotate() || hasEarlierFiles { (hasEarlierFiles, isInventoryDue) = (false, true) }
+        if isInventoryDue, hasMarkerFile { await storeInventory(isClosed: false) }
     }
 
     private static let unwrittenName = "unwritten"

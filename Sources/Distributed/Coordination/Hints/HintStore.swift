@@ -1,6 +1,6 @@
 package import Cluster
 package import Environment
-internal import Primitives
+package import Primitives
 import Storage
 internal import Synchronization
 
@@ -13,7 +13,7 @@ internal import Synchronization
 /// a restart, new hints go into new files.
 ///
 /// Buffered hints are lost in a crash. A marker file therefore exists from before the first hint until a clean
-/// shutdown. If it is found at startup, replicas may have missed writes.
+/// shutdown. If it is found at startup, replicas may have missed writes of the `CoordinatedTables`.
 ///
 /// `Sendable` is unchecked because each buffer is used only on its loop, shared state is atomic or locked, and
 /// everything else is confined to loop 0.
@@ -43,7 +43,14 @@ package final class HintStore: @unchecked Sendable {
         package var deliveredByteCount: Int = 0
     }
 
+    package enum Loss: Hashable, Sendable {
+        /// Writes and hints of these tables that were in flight.
+        case crash(Set<UUID>)
+        case unknown
+    }
+
     let options: HintOptions
+    let coordinated = CoordinatedTables()
     let disk: any Disk
     let keys: KeyRing?
     let entropy: any Entropy
@@ -82,9 +89,15 @@ package final class HintStore: @unchecked Sendable {
     private var datacenters: [NodeID: String] = [:]
     private var isGloballyEnabled: Bool
     private var disabledDatacenters: [String]
-    /// Whether hints may have been lost from memory or disk before this start.
-    package internal(set) var mayHaveLostHints = false
-    private var hasMarkerFile = false
+    /// What may have been lost from memory or disk before this start.
+    package internal(set) var loss: Loss?
+    private(set) var hasMarkerFile = false
+    /// Whether hints from before this start, whose tables are unknown, may be pending or were lost.
+    var hasEarlierFiles: Bool = false
+    let inventoryGate = SerialGate()
+    var isInventoryDue: Bool = false
+    var isInventoryClosed: Bool = false
+    private var forgetting: (any BackgroundWork)?
     /// Called on loop 0 after a flush.
     var flushed: @Sendable () -> Void = {}
 
@@ -99,7 +112,7 @@ package final class HintStore: @unchecked Sendable {
         self.background = host.background
         self.loops = host.loops
         self.report = report
-        self.buffers = host.loops.map { _ in HintBuffer() }
+        self.buffers = host.loops.map { [coordinated] _ in HintBuffer(coordinated) }
         self.bufferLimit = max(4 << 10, options.bufferByteCount / host.loops.count)
         self.windowMicroseconds = Atomic(HintStore.microseconds(options.window))
         self.isGloballyEnabled = options.isEnabled
@@ -113,12 +126,22 @@ package final class HintStore: @unchecked Sendable {
         let store = HintStore(host: host, options: options, report: report)
         try await store.findFiles()
         store.work = host.background.run("hints", on: host.loops[0]) { [weak store] in await store?.run() }
+        store.forgetting = host.periodically("forget quiet tables", every: options.quietPeriod) { [weak store] in
+            await store?.forgetQuietTables()
+        }
+        store.coordinated.onAdded { [weak store] in
+            host.background.run("list coordinated tables", on: host.loops[0]) { [store] in
+                guard let store, store.hasMarkerFile, !exchange(&store.isInventoryDue, with: true) else { return }
+                await store.storeInventory(isClosed: false)
+            }
+        }
         return store
     }
 
     /// Flushes the buffers and stops accepting hints.
     package func close() async {
         guard !isClosed.exchange(true, ordering: .acquiringAndReleasing) else { return }
+        forgetting?.cancel()
         await onLoop { [self] in flushSignal.signal() }
         await work?.wait()
         // If hints were lost, keep the marker file, so that the next start knows about the missed writes.
@@ -158,11 +181,15 @@ package final class HintStore: @unchecked Sendable {
         if let failure { throw failure }
     }
 
+    /// Records a write to a range of which this node is no replica. Must be called on the loop with index `loop`.
+    func noteForeignWrite(_ mutation: RawSpan, on loop: Int) { buffers[loop].coordinated.note(mutation) }
+
     private func enqueue(
         _ id: NodeID, _ created: Int64, _ grace: UInt32, _ mutation: RawSpan, _ loop: Int, _ isInherited: Bool
     ) throws(HintRejection) -> HintRun {
         let buffer: HintBuffer = buffers[loop]
         let run: HintRun = buffer.run(for: id) ?? buffer.begin(target(id))
+        buffer.coordinated.note(mutation)
         do throws(HintRejection) {
             try admit(run.target, created, mutation.byteCount, buffer, isInherited)
         } catch {

@@ -17,7 +17,7 @@ package final class MissedWrites: Sendable {
     private static let cellBits: UInt64 = 10
     package static let cellCount = 1 << 10
     /// A cell is marked this far into the future, so that each write in a stream of missed writes costs only a lookup.
-    private static let aheadSeconds: Int64 = 8
+    package static let aheadSeconds: Int64 = 8
 
     private static let magic: UInt32 = 0x4D4C_524D
 
@@ -51,6 +51,32 @@ package final class MissedWrites: Sendable {
             if times.smallest(in: tokens) < now { times.raise(tokens, to: now + MissedWrites.aheadSeconds) }
         }
     }
+
+    /// Records that a process which has just ended may have lost writes in some ranges.
+    package func noteCrash(_ table: UUID, in ranges: TokenRanges) {
+        adopt(table, TokenTimeMap(ranges, at: time.wallSeconds))
+    }
+
+    package func adopt(_ table: UUID, _ reported: TokenTimeMap) {
+        marks.change(table) { $0 = $0.combined(with: reported, max) }
+    }
+
+    /// Clears the marks that are no later than those of `verified`.
+    package func clear(_ table: UUID, through verified: TokenTimeMap) {
+        clear(table) { $0 = $0.combined(with: verified) { $0 <= $1 ? TokenTimeMap.never : $0 } }
+    }
+
+    /// No range of the ring contains the minimum token, so its mark goes with that of the next token.
+    private func clear(_ table: UUID, _ change: (inout TokenTimeMap) -> Void) {
+        marks.change(table) { times in
+            change(&times)
+            let next: Int64 = times.seconds(of: Token(ordinal: 1))
+            if times.seconds(of: .minimum) > next { times.set(.minimum ... .minimum, to: next) }
+        }
+    }
+
+    /// Returns nil if the table has none.
+    package func marks(of table: UUID) -> TokenTimeMap? { marks[table] }
 
     /// Records that hints were dropped without their tables and tokens being known.
     package func noteUnknownLoss() {
@@ -102,7 +128,7 @@ package final class MissedWrites: Sendable {
     /// Clears the marks older than `cutAtSeconds`, the time as of which a repair made all replicas equal.
     package func clear(_ table: UUID, _ tokens: ClosedRange<Token>, cutAtSeconds: Int64) {
         // Marks are dated ahead of their writes, so writes from the last seconds before the cut are repaired again.
-        marks.change(table) { times in
+        clear(table) { times in
             times.change(tokens) { $0 < cutAtSeconds ? TokenTimeMap.never : $0 }
         }
     }

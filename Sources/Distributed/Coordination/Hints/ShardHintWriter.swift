@@ -70,6 +70,8 @@ final class ShardHintWriter: HintSink {
         }
     }
 
+    func noteForeignWrite(_ mutation: RawSpan) { store.noteForeignWrite(mutation, on: replica.store.loop.index) }
+
     func missedHere(_ mutation: RawSpan) {
         replica.views?.noteMissed(mutation)
         missed?.note(mutation)

@@ -59,12 +59,15 @@ package struct TokenTimeMap: Hashable, Sendable {
     package mutating func change(_ tokens: ClosedRange<Token>, _ body: (Int64) -> Int64) {
         splitRun(at: tokens.lowerBound)
         if tokens.upperBound < .maximum { splitRun(at: Token(ordinal: tokens.upperBound.ordinal + 1)) }
+        // The neighbors may merge with the changed runs.
+        let affected: ClosedRange<Int> =
+            max(0, runIndex(of: tokens.lowerBound) - 1)...min(runs.count - 1, runIndex(of: tokens.upperBound) + 1)
         var changed: [Run] = []
-        for run in runs {
+        for run in runs[affected] {
             let seconds: Int64 = tokens.contains(run.first) ? body(run.seconds) : run.seconds
             if changed.last?.seconds != seconds { changed.append(Run(first: run.first, seconds: seconds)) }
         }
-        runs = changed
+        runs.replaceSubrange(affected, with: changed)
     }
 
     /// Raises the times in a token range to at least `seconds`.
@@ -74,6 +77,46 @@ package struct TokenTimeMap: Hashable, Sendable {
 
     package mutating func set(_ tokens: ClosedRange<Token>, to seconds: Int64) {
         change(tokens) { _ in seconds }
+    }
+
+    /// Returns the map with `seconds` for some tokens.
+    package init(_ ranges: TokenRanges, at seconds: Int64) {
+        runs = [Run(first: .minimum, seconds: seconds)]
+        self = clamped(to: ranges)
+    }
+
+    /// Returns the map without the times outside some tokens. Its cost follows the result, not this map.
+    package func clamped(to ranges: TokenRanges) -> TokenTimeMap {
+        var result = TokenTimeMap()
+        for tokens in ranges.runs {
+            for run in seconds(in: tokens) { result.append(run.seconds, from: run.tokens.lowerBound) }
+            guard tokens.upperBound < .maximum else { break }
+            result.append(TokenTimeMap.never, from: Token(ordinal: tokens.upperBound.ordinal + 1))
+        }
+        return result
+    }
+
+    /// Combines the times of two maps for each token, in one pass.
+    package func combined(with other: TokenTimeMap, _ body: (Int64, Int64) -> Int64) -> TokenTimeMap {
+        var result = TokenTimeMap()
+        var (own, theirs): (Int, Int) = (0, 0)
+        while true {
+            result.append(
+                body(runs[own].seconds, other.runs[theirs].seconds),
+                from: max(runs[own].first, other.runs[theirs].first))
+            let ownNext: Token? = own + 1 < runs.count ? runs[own + 1].first : nil
+            let theirNext: Token? = theirs + 1 < other.runs.count ? other.runs[theirs + 1].first : nil
+            guard let either = ownNext ?? theirNext else { return result }
+            let next: Token = min(either, theirNext ?? either)
+            if ownNext == next { own += 1 }
+            if theirNext == next { theirs += 1 }
+        }
+    }
+
+    /// Sets the time from a token on, which must not precede the last run.
+    private mutating func append(_ seconds: Int64, from first: Token) {
+        if runs.last?.first == first { runs.removeLast() }
+        if runs.last?.seconds != seconds { runs.append(Run(first: first, seconds: seconds)) }
     }
 
     private mutating func splitRun(at token: Token) {

@@ -13,7 +13,12 @@ package final class TokenTimeRecord: Sendable {
     private struct State {
         var tables: [UUID: TokenTimeMap]
         var isChanged = false
+        /// How much of the last payload the periodic saves must still make up for. An urgent change resets it.
+        var owedByteCount: Int = 0
     }
+
+    /// What the periodic saves write in each period, on average.
+    private static let periodByteCount: Int = 512 << 10
 
     private let record: DurableRecord
     private let state: Mutex<State>
@@ -41,7 +46,9 @@ package final class TokenTimeRecord: Sendable {
     package subscript(table: UUID) -> TokenTimeMap? { state.withLock { $0.tables[table] } }
 
     /// Updates the map of a table, and removes it if it becomes empty.
-    package func change(_ table: UUID, _ body: (inout TokenTimeMap) -> Void) {
+    ///
+    /// - Parameter isUrgent: false if losing the change in a crash costs only time.
+    package func change(_ table: UUID, isUrgent: Bool = true, _ body: (inout TokenTimeMap) -> Void) {
         state.withLock { state in
             let before: TokenTimeMap = state.tables[table] ?? TokenTimeMap()
             var after: TokenTimeMap = before
@@ -49,6 +56,7 @@ package final class TokenTimeRecord: Sendable {
             guard after != before else { return }
             state.tables[table] = after.isEmpty ? nil : after
             state.isChanged = true
+            if isUrgent { state.owedByteCount = 0 }
         }
     }
 
@@ -57,6 +65,17 @@ package final class TokenTimeRecord: Sendable {
             let count: Int = state.tables.count
             state.tables = state.tables.filter { tables.contains($0.key) }
             if state.tables.count != count { state.isChanged = true }
+        }
+    }
+
+    /// Whether a save would write far less than one period may.
+    package var isCheapToSave: Bool { state.withLock { $0.owedByteCount < TokenTimeRecord.periodByteCount / 8 } }
+
+    /// Counts one period, and returns whether a periodic save should write. A large record is rewritten less often.
+    package func isDueAfterPeriod() -> Bool {
+        state.withLock { state in
+            state.owedByteCount = max(0, state.owedByteCount - TokenTimeRecord.periodByteCount)
+            return state.owedByteCount == 0
         }
     }
 
@@ -76,13 +95,15 @@ package final class TokenTimeRecord: Sendable {
             for (table, runs) in omitted() {
                 for tokens in runs { saved[table]?.change(tokens) { $0 > 0 ? TokenTimeMap.never : $0 } }
             }
-            return TokenTimeRecord.payload(saved.filter { !$0.value.isEmpty })
+            let payload: [UInt8] = TokenTimeRecord.payload(saved.filter { !$0.value.isEmpty })
+            state.owedByteCount = payload.count
+            return payload
         }
         guard let payload else { return }
         do throws(MetadataError) {
             try await record.store(payload)
         } catch {
-            state.withLock { $0.isChanged = true }
+            state.withLock { ($0.isChanged, $0.owedByteCount) = (true, 0) }
             throw error
         }
     }

@@ -52,8 +52,10 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     ) {
         messages = view.messages
         view.messages.renewClock()
+        let mutation: [UInt8] = message.decision.mutation
+        if plan.localPosition < 0 { hints.noteForeignWrite(mutation.span.bytes) }
         if let changes = replica.shard.changes, changes.log(of: message.table) != nil {
-            change = changes.stamper.resume(message.decision.mutation)
+            change = changes.stamper.resume(mutation)
         }
         timer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) { [self] in deadlinePassed() }
         for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount) {

@@ -70,10 +70,8 @@ package final class IntentBarrier: Sendable {
         }
         if members.isEmpty { return nil }
         let id: UInt64 = host.entropy.next()
-        let renewal: any BackgroundWork = host.background.run("renew a fence", on: host.loops[0]) { [self] in
-            while (try? await host.time.sleep(for: .seconds(1))) != nil {
-                for member in members { messenger.send(.intentFence, IntentBarrier.request(.renew, id), to: member.id) }
-            }
+        let renewal: any BackgroundWork = host.periodically("renew a fence", every: .seconds(1)) { [self] in
+            for member in members { messenger.send(.intentFence, IntentBarrier.request(.renew, id), to: member.id) }
         }
         var lease: Lease = Lease(id: id, nodes: members.map(\.id), renewal: renewal)
         let body: [UInt8] = IntentBarrier.request(.raise, id) + tables.flatMap(\.bytes)

@@ -20,9 +20,14 @@ public protocol HintSink: AnyObject {
     func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?)
     /// Like `keep`, for a hint that must expire before its table's grace period.
     func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32)
+    /// Records the start of a write of which this node is no replica, because a crash would lose its hints.
+    func noteForeignWrite(_ mutation: RawSpan)
 }
 
 extension HintSink {
+    /// By default, does nothing.
+    public func noteForeignWrite(_ mutation: RawSpan) {}
+
     /// By default, stores an ordinary hint.
     public func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
         keep(mutation, for: node, madeAt: madeAt)
@@ -218,6 +223,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         let deadline: UInt64 = start &+ UInt64(timeoutMilliseconds) &* 1_000_000
         operation.begin(plan, rule, level, kind, start: start, deadline: deadline, observer, tag: tag, trace)
         operation.mutation.write(mutation)
+        if plan.localPosition < 0 { hints.noteForeignWrite(mutation) }
         operation.ticket = WriteTicket(
             ticket.origin, schemaEpoch: ticket.schemaEpoch ?? replica.admission.schemaEpoch,
             placementEpoch: plan.placement == 0 ? nil : plan.placement,

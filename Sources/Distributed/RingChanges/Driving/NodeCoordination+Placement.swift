@@ -3,18 +3,10 @@ import Coordination
 import Environment
 
 extension NodeCoordination: PlacementControl {
-    private static let settlePollInterval: Duration = .milliseconds(5)
-    /// Polling backs off because each check of the hints flushes them to disk.
-    private static let maximumArrivalPollInterval: Duration = .milliseconds(160)
-
     package func settle(at epoch: UInt64, within limit: Duration) async -> Bool {
-        let time: any TimeSource = services.host.time
-        let end: UInt64 = time.monotonicNanoseconds &+ UInt64(max(0, limit / .nanoseconds(1)))
-        while await !isSettled(at: epoch) {
-            guard time.monotonicNanoseconds < end else { return false }
-            do { try await time.sleep(for: NodeCoordination.settlePollInterval) } catch { return false }
+        await services.host.time.poll(within: limit, Backoff(from: .milliseconds(5), to: .milliseconds(5))) {
+            await isSettled(at: epoch)
         }
-        return true
     }
 
     private func isSettled(at epoch: UInt64) async -> Bool {
@@ -22,16 +14,11 @@ extension NodeCoordination: PlacementControl {
     }
 
     package func arrive(at nodes: Set<NodeID>, within limit: Duration) async -> Bool {
-        let time: any TimeSource = services.host.time
-        let start: UInt64 = time.monotonicNanoseconds
-        let end: UInt64 = start &+ UInt64(max(0, limit / .nanoseconds(1)))
-        var pause: Duration = NodeCoordination.settlePollInterval
-        while await !hasArrived(at: nodes, startedBefore: start) {
-            guard time.monotonicNanoseconds < end else { return false }
-            do { try await time.sleep(for: pause) } catch { return false }
-            pause = min(pause * 2, NodeCoordination.maximumArrivalPollInterval)
+        let start: UInt64 = services.host.time.monotonicNanoseconds
+        // Each check of the hints flushes them to disk.
+        return await services.host.time.poll(within: limit, Backoff(from: .milliseconds(5), to: .milliseconds(160))) {
+            await hasArrived(at: nodes, startedBefore: start)
         }
-        return true
     }
 
     private func hasArrived(at nodes: Set<NodeID>, startedBefore start: UInt64) async -> Bool {

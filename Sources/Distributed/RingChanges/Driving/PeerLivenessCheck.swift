@@ -132,7 +132,7 @@ package final class PeerLivenessCheck: Sendable {
     func watchSources(every interval: Duration) async {
         while !Task.isCancelled, let metadata = services.log.current {
             await noteLiveSources(in: metadata)
-            do { try await host.time.sleep(for: interval) } catch { return }
+            guard await host.time.tick(interval) else { return }
         }
     }
 
@@ -142,7 +142,7 @@ package final class PeerLivenessCheck: Sendable {
         for keyspace in metadata.formerReplications.keys.sorted().compactMap({ metadata.schema.keyspace($0) }) {
             let target: KeyspaceReplication = KeyspaceReplication(
                 keyspace: keyspace.name, options: keyspace.replication)
-            let change: RingChange = RingChange(id: RingOperations.queuedID, to: target, driver: local)
+            let change: RingChange = RingChange(id: ReplicationSteward.queuedID, to: target, driver: local)
             let strategy: ReplicationStrategy? = Topology(metadata, local: local).targetStrategy(of: change)
             let known: Set<NodeID> = liveSources(of: keyspace.name)
             let unknown: [NodeID] = metadata.members.filter { strategy?.factor(in: $0.datacenter) == 0 }.map(\.id)

@@ -56,19 +56,21 @@ extension RingOperations {
         let time: any TimeSource = host.time
         let limit = UInt64(max(0, timeout / .nanoseconds(1)))
         var deadline: UInt64 = time.monotonicNanoseconds &+ limit
-        var pauseCount = 0
+        var backoff = Backoff(from: .milliseconds(150), to: .milliseconds(700), jitter: host.entropy)
         var hasAsked = false
         var idleSince: UInt64 = time.monotonicNanoseconds
         await services.log.refresh()
         while true {
             guard let present = services.log.current, !isStopped else { throw MetadataFailure.notStarted }
+            // An attempt with an unknown outcome may have succeeded.
+            if let request, waitsForTurn, present.change(request) != nil { return }
             if let request { try checkStillWanted(request) }
             if present.member(local) == nil { await findReachable(present.members) }
             if !present.changes.isEmpty { idleSince = time.monotonicNanoseconds }
             let yields: Bool =
                 yieldsToReplication && time.monotonicNanoseconds - idleSince < RingOperations.yieldNanoseconds
             do {
-                if yields, let keyspace = replicationsInProgress(in: present).first {
+                if yields, let keyspace = steward.replicationsInProgress(in: present).first {
                     noteWait(of: request, "Waiting for the end of the change of replication of \(keyspace)")
                     // One of their sources may be incomplete, and be waiting for this node to heal it.
                     if let node = dead(present) { try await declareLost(node) }
@@ -81,32 +83,32 @@ extension RingOperations {
                     if let node, try await clearWay(forLossOf: node) { continue }
                     // A lost joiner may still have this node's name or address.
                     guard lostJoiners(in: present).contains(where: \.isAborting), time.monotonicNanoseconds < deadline
-                    else {
-                        return try await attempt(propose, from: present, until: deadline)
-                    }
+                    else { return try await attempt(propose, from: present, until: deadline) }
                 }
             } catch RingChangeRefused.superseded {
                 guard request != nil || time.monotonicNanoseconds < deadline else { throw RingFailure.timedOut }
+            } catch let failure as MetadataFailure where waitsForTurn && failure.isContention {
+                guard time.monotonicNanoseconds < deadline else { throw failure }
             } catch let refusal as RingChangeRefused where refusal.isConflict {
                 let mayWait: Bool = waitsForTurn || request != nil && present.isAboutToMakeWay(forLossOf: dead(present))
                 if mayWait, request != nil { deadline = time.monotonicNanoseconds &+ limit }
                 guard mayWait || !hasAsked, time.monotonicNanoseconds < deadline else { throw refusal }
                 if !mayWait {
                     // The conflicting change may have just ended.
-                    _ = try await services.log.change(timeout: settings.changeTimeout, confirmsNoChange: true) { _ in
-                        nil
-                    }
+                    try await confirmMetadata()
                     hasAsked = true
                     continue
                 }
                 noteWait(of: request, refusal.description)
             }
-            pauseCount = min(pauseCount + 1, 10)
-            let milliseconds = Int64(50 * pauseCount) + Int64(host.entropy.next() % 100)
-            try await time.sleep(for: .milliseconds(milliseconds))
+            try await backoff.sleep(time)
             // Metadata changes are not sent to a node that is not a member yet.
             await services.log.refresh()
         }
+    }
+
+    private func confirmMetadata() async throws {
+        _ = try await services.log.change(timeout: settings.changeTimeout, confirmsNoChange: true) { _ in nil }
     }
 
     private func noteWait(of request: UUID?, _ reason: String) {

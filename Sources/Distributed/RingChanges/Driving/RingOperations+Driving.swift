@@ -27,7 +27,8 @@ extension RingOperations {
                 continue
             } catch {
                 note(change, "\(error)")
-                do { try await host.time.sleep(for: settings.retryDelay) } catch { return }
+                drives[id]?.note(error: "\(error)")
+                guard await host.time.tick(settings.retryDelay) else { return }
             }
         }
     }
@@ -212,6 +213,8 @@ extension RingOperations {
     func report(_ change: RingChange, _ present: Progress) {
         let former: String = progress[change.id]?.waitReason ?? ""
         progress[change.id] = present
+        drives[change.id]?.note(done: Int(present.share * 1_000), of: 1_000, unit: "thousandths")
+        drives[change.id]?.note(wait: present.waitReason)
         if !present.waitReason.isEmpty, present.waitReason != former { services.waits(change, present.waitReason) }
     }
 }

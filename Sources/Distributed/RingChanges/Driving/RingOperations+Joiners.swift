@@ -27,7 +27,7 @@ extension RingOperations {
             let lost: [RingChange] = confidence.update(metadata) ? lostJoiners(in: metadata) : []
             downSince = Dictionary(uniqueKeysWithValues: lost.map { ($0.id, downSince[$0.id] ?? now) })
             for change in metadata.changes where knownSince[change.id] == nil { knownSince[change.id] = now }
-            for change in lost where stewardMember(in: metadata)?.id == local {
+            for change in lost where steward.member(in: metadata)?.id == local {
                 // Before format 15, a node that was rolled back could not join again with its disk.
                 let downTime: Duration =
                     now - downSince[change.id, default: now] + .seconds(RingOperations.joinerSilenceSeconds)
@@ -44,7 +44,7 @@ extension RingOperations {
                     }
                 } catch { services.waits(change, "Its rollback has failed and is retried: \(error)") }
             }
-            do { try await host.time.sleep(for: settings.retryDelay) } catch { return }
+            guard await host.time.tick(settings.retryDelay) else { return }
         }
     }
 
@@ -91,7 +91,7 @@ extension RingOperations {
             return dead != nil && present.dead == dead || metadata.keyspacesWithData(among: held).isEmpty
         }
         guard let metadata = services.log.current, isExpendable(in: metadata),
-            let driver = stewardMember(in: metadata)?.id
+            let driver = steward.member(in: metadata)?.id
         else { return false }
         do {
             try await witness.waitUntilSeenDown(change.node, forSeconds: RingOperations.joinerSilenceSeconds)

@@ -96,6 +96,7 @@ package actor RingOperations {
     let arrivals: PendingWriteBarrier
     package nonisolated let assigner: RangeAssigner
     let recovery: RangeRecovery
+    let steward: ReplicationSteward
     private let reachable: ReachableNodes
     /// Whether a node is up, as far as this one knows.
     nonisolated let isAlive: @Sendable (NodeID) -> Bool
@@ -105,7 +106,7 @@ package actor RingOperations {
     var local: NodeID { services.local }
     var now: Duration { .nanoseconds(Int64(clamping: host.time.monotonicNanoseconds)) }
     private(set) var isStopped = false
-    private var drives: [UUID: any BackgroundWork] = [:]
+    private(set) var drives: [UUID: Job] = [:]
     var progress: [UUID: Progress] = [:]
     var estimates: [UUID: TimeEstimate] = [:]
     /// Why this node's own fetch for a change is waiting, as it last told the driver.
@@ -118,9 +119,6 @@ package actor RingOperations {
     /// The changes that were seen aborting. An abort can finish before any waiter checks.
     var aborted: Set<UUID> = []
     var joinerWatch: (any BackgroundWork)?
-    var steward: (any BackgroundWork)?
-    /// Why the last attempt to begin a change of replication failed, by keyspace.
-    var stewardFailures: [String: String] = [:]
     /// The changes in the metadata that `follow` last received, with their plan epochs.
     private(set) var followedChanges: [UUID: UInt64] = [:]
     private var hasFollowed: Bool = false
@@ -138,6 +136,7 @@ package actor RingOperations {
         self.confidence = LivenessConfidence(time: services.host.time, isAlive: isAlive)
         self.assigner = RangeAssigner(services, settings)
         self.recovery = RangeRecovery(services, settings, isAlive: isAlive)
+        self.steward = ReplicationSteward(services, settings, witness: witness, isAlive: isAlive)
         self.services = services
         self.settings = settings
         self.reachable = reachable
@@ -181,12 +180,13 @@ package actor RingOperations {
 
     package func stop() async {
         isStopped = true
-        let works: [any BackgroundWork] = Array(drives.values) + [steward, sealing, joinerWatch].compactMap(\.self)
+        let works: [any BackgroundWork] = Array(drives.values) + [sealing, joinerWatch].compactMap(\.self)
         drives = [:]
         for work in works { work.cancel() }
         await receptions.stop()
         await assigner.stop()
         await recovery.stop()
+        await steward.stop()
         for work in works { await work.wait() }
     }
 
@@ -213,9 +213,9 @@ package actor RingOperations {
         if own == nil || own?.isAborting == true || own?.isPlanned == true && own?.phase == .streaming {
             await services.cancelLeave()
         }
-        for change in metadata.changes where change.driver == local { drive(change.id) }
+        for change in metadata.changes where change.driver == local { drive(change) }
         if metadata.member(local)?.state == .left, let body = whenGoneBody.take() { return await body() }
-        stewardReplications()
+        steward.start(self)
         if joinerWatch == nil, !isStopped, metadata.changes.contains(where: { $0.memberState == .joining }) {
             joinerWatch = host.background.run("watch joining nodes", on: host.loops[0]) { [self] in await watchJoiners()
             }
@@ -229,8 +229,7 @@ package actor RingOperations {
         // The barrier of each change seals the end of the one before.
         sealing?.cancel()
         sealing = host.background.run("seal the placement", on: host.loops[0]) { [services, settings] in
-            do { try await services.host.time.sleep(for: settings.cleanupDelay) } catch { return }
-            await services.placementControl.seal(epoch)
+            if await services.host.time.tick(settings.cleanupDelay) { await services.placementControl.seal(epoch) }
         }
     }
 
@@ -238,9 +237,10 @@ package actor RingOperations {
         ChangePlan(of: change, in: metadata, isAlive: isAlive)
     }
 
-    private func drive(_ id: UUID) {
+    private func drive(_ change: RingChange) {
+        let id: UUID = change.id
         guard drives[id] == nil, !isStopped else { return }
-        drives[id] = host.background.run("change of the ring", on: host.loops[0]) { [self] in
+        drives[id] = host.startJob("ring change", of: change.nounPhrase) { [self] _ in
             await driveToTheEnd(id)
             await ended(id)
         }
@@ -249,7 +249,7 @@ package actor RingOperations {
     private func ended(_ id: UUID) async {
         drives[id] = nil
         // This node may have just become the driver again.
-        if let change = services.log.current?.change(id), change.driver == local { drive(id) }
+        if let change = services.log.current?.change(id), change.driver == local { drive(change) }
     }
 
     /// Pings the members to find the live ones, because a non-member receives no gossip.

@@ -173,7 +173,9 @@ package actor IncomingRangeStreams {
 
     private func begin(_ pull: RangePull) -> any BackgroundWork {
         let receiver: any RangeReceiver = self.receiver
-        return host.background.run("fetch ranges", on: host.loops[0]) { [self] in
+        return host.startJob("streaming", of: pull.title) { [self] job in
+            job.note(error: await fetches[pull.id].flatMap { $0.waitReason.isEmpty ? nil : $0.waitReason })
+            job.measure { (receiver.volume(of: pull.id).done, receiver.volume(of: pull.id).total) }
             do {
                 try await receiver.pull(pull) { part, ranges in
                     guard pull.parts.indices.contains(part) else { return }

@@ -55,7 +55,7 @@ actor RangeRecovery {
         defer { work = nil }
         var (pause, quiet): (Duration, Duration) = (settings.retryDelay, .zero)
         while let before = services.log.current, !keyspaces(in: before).isEmpty {
-            do { try await services.host.time.sleep(for: pause) } catch { return }
+            guard await services.host.time.tick(pause) else { return }
             quiet = services.log.current?.placementEpoch == before.placementEpoch ? quiet + pause : .zero
             for keyspace in keyspaces(in: before)
             where rebuildCount == 0 && services.receiver.incompleteRanges(of: keyspace).isEmpty {
@@ -118,33 +118,43 @@ actor RangeRecovery {
 
     private func repair(_ ranges: TokenRanges, of keyspace: String, in topology: Topology) async throws {
         let (services, cuts): (RingOperations.Services, RepairFlushTimes) = (services, RepairFlushTimes())
+        let tables: [RepairTable] = services.repairTables().filter { $0.keyspace == keyspace }
         var options: RepairOptions = RepairOptions(keyspace: keyspace)
+        var size = RepairSessionSize()
         for range in ranges.ranges {
             options.range = range
-            let tables: [RepairTable] = services.repairTables().filter { $0.keyspace == keyspace }
-            if tables.isEmpty { return }
-            for target in try RepairPlan(
+            var rest: [RepairTarget] = try RepairPlan(
                 options, tables: tables, topology: topology, local: services.local, isAlive: isAlive
-            ).targets {
+            ).targets
+            while !rest.isEmpty {
                 try Task.checkCancellation()
-                do {
-                    try await LoopWork<Void, any Error>(
-                        "repair recovered ranges", on: services.host.loops[0], of: services.host
-                    ) {
-                        try await RepairSession(
-                            target, RepairStrategy(), local: services.local, messenger: services.messenger,
-                            host: services.host,
-                            loop: services.host.loops[0], cuts: cuts
-                        ).run()
-                    }.value()
-                } catch let failure as RepairFailure {
-                    // A dropped table needs no repair.
-                    guard services.repairTables().contains(where: { $0.id == target.table.id }) else { continue }
-                    throw RingFailure.unrepaired(
-                        table: "\(keyspace).\(target.table.name)",
-                        reason: failure.message { topology.member($0)?.internode.hostText ?? $0.description })
-                }
+                let begun: [RepairTarget] = Array(rest.prefix(size.rangeCount(over: services.messenger)))
+                let left: [RepairTarget] = try await LoopWork<[RepairTarget], any Error>(
+                    "repair recovered ranges", on: services.host.loops[0], of: services.host
+                ) { try await RangeRecovery.repair(begun, cuts, topology, services) }.value()
+                size.note(begunCount: begun.count, leftCount: left.count)
+                rest.replaceSubrange(..<begun.count, with: left)
             }
         }
+    }
+
+    /// Returns the targets that are left.
+    private static func repair(
+        _ targets: [RepairTarget], _ cuts: RepairFlushTimes, _ topology: Topology, _ services: RingOperations.Services
+    ) async throws -> [RepairTarget] {
+        var failures: [(table: RepairTable, cause: RepairFailure)] = []
+        let left: [Int] = await RepairSession(
+            targets, RepairStrategy(), messenger: services.messenger, host: services.host, cuts: cuts
+        ).run { outcomes in
+            for case (let index, .failure(let cause)) in outcomes { failures.append((targets[index].table, cause)) }
+        }
+        // A dropped table needs no repair.
+        let existing: Set<UUID> = Set(services.repairTables().map(\.id))
+        guard let (table, cause) = failures.first(where: { existing.contains($0.table.id) }) else {
+            return left.map { targets[$0] }
+        }
+        throw RingFailure.unrepaired(
+            table: "\(table.keyspace).\(table.name)",
+            reason: cause.message { topology.member($0)?.internode.hostText ?? $0.description })
     }
 }

@@ -29,8 +29,8 @@ final class ViewBuilder: @unchecked Sendable {
         for entry in registry.entries where entry.build.position != nil {
             if tasks.contains(where: { $0.entry === entry }) { continue }
             let host: Host = registry.host
-            let work: any BackgroundWork = host.background.run("build a view", on: host.loops[0]) { [self] in
-                await build(entry)
+            let work: any BackgroundWork = host.startJob("view build", of: entry.projection.view.name) { [self] job in
+                await build(entry, job)
                 tasks.removeAll { $0.entry === entry }
             }
             tasks.append((entry, work))
@@ -39,11 +39,11 @@ final class ViewBuilder: @unchecked Sendable {
 
     func cancel(_ entry: ViewRegistry.Entry) { tasks.first { $0.entry === entry }?.work.cancel() }
 
-    private func build(_ entry: ViewRegistry.Entry) async {
+    private func build(_ entry: ViewRegistry.Entry, _ job: Job) async {
         var credit: Int = 256 << 10
         while entry.build.position != nil {
             do {
-                try await scan(entry, &credit)
+                try await scan(entry, &credit, job)
             } catch {
                 if Task.isCancelled { return }
                 if entry.buildFailure != "\(error)" {
@@ -51,7 +51,8 @@ final class ViewBuilder: @unchecked Sendable {
                         "Cannot build a view yet; retrying", metadata: entry.logMetadata(["reason": "\(error)"]))
                 }
                 entry.buildFailure = "\(error)"
-                do { try await registry.host.time.sleep(for: ViewBuilder.retryDelay) } catch { return }
+                job.note(error: entry.buildFailure)
+                guard await registry.host.time.tick(ViewBuilder.retryDelay) else { return }
             }
         }
         entry.buildFailure = nil
@@ -70,7 +71,7 @@ final class ViewBuilder: @unchecked Sendable {
     }
 
     /// Continues until the build is complete or the ring changes.
-    private func scan(_ entry: ViewRegistry.Entry, _ credit: inout Int) async throws {
+    private func scan(_ entry: ViewRegistry.Entry, _ credit: inout Int, _ job: Job) async throws {
         let (node, scope): (NodeCoordination, ViewScope) = (registry.node, try registry.scope(of: entry.id))
         let ranges: TokenRanges = scope.tokens(of: node.services.local)
         // Ranges and paired replicas have changed, at a different point of each node's scan.
@@ -94,6 +95,7 @@ final class ViewBuilder: @unchecked Sendable {
             entry.buildFailure = nil
             entry.build.position = step.position(after: page)
             entry.build.rowCount += page.rows.count
+            job.note(done: entry.build.rowCount, of: 0, unit: "rows")
             if !isSent { entry.build.needsCheck = true }
         }
         entry.build.position = nil

@@ -7,7 +7,8 @@ import Primitives
 /// The facts whose change puts a view in doubt. They are stored, so that a node notices what happened while it was down.
 struct CheckBasis: Equatable, Sendable {
     let owned: TokenRanges
-    /// The members that are not lost. One that goes takes its doubts along, and any writes that only it had.
+    /// The members whose departure puts the view in doubt, because they take their doubts along, and any writes that
+    /// only they had. A node of a datacenter without replicas checks its suspects before it leaves, unless it is dead.
     let members: [NodeID]
     let replicaCount: Int64
     let formats: Int64
@@ -18,7 +19,13 @@ struct CheckBasis: Equatable, Sendable {
         let times: TruncationTimes = registry.node.services.truncations
         let base: TableDefinition = scope.projection.base
         owned = scope.tokens(of: registry.node.services.local)
-        members = registry.members.filter { !scope.excluded.contains($0) }
+        let topology: Topology = registry.topology
+        let replicas: Set<NodeID> = Set(scope.placement.distinctSets.flatMap { $0.natural + $0.pending })
+        let datacenters: Set<String?> = Set(replicas.map { topology.member($0)?.datacenter })
+        let dead: Set<NodeID> = registry.metadata?.abandonedNodes ?? []
+        members = registry.members.filter {
+            datacenters.contains(topology.member($0)?.datacenter) ? !scope.excluded.contains($0) : dead.contains($0)
+        }
         replicaCount = Int64(scope.placement.distinctSets.map(\.natural.count).max() ?? 0)
         formats = Int64(registry.formats.rawValue)
         truncations = [base.id, scope.table(.view)].reduce(0) { $0 &+ times.started($1) &+ times.finished($1) }

@@ -83,7 +83,8 @@ package final class SchemaChanges: SchemaStatements {
         let committed: ClusterMetadata
         do {
             // A no-op must be confirmed against the newest schema, not just this node's.
-            committed = try await log.change(by: deadline, confirmsError: true, change)
+            committed = try await log.change(
+                by: deadline, confirmsError: true, isJoinable: SchemaChanges.isJoinable(statement), change)
         } catch let failure as MetadataFailure {
             if case .tooLarge = failure {
                 throw CQLError.invalid(message: "The schema could not be changed: \(failure)")
@@ -110,6 +111,15 @@ package final class SchemaChanges: SchemaStatements {
                     + "'nodetool ringchanges' shows the progress.")
         }
         return QueryResult(.schemaChange(event), warnings: warnings)
+    }
+
+    /// Whether a statement may share an epoch with others. A table with an explicit ID records its own epoch.
+    private static func isJoinable(_ statement: Statement) -> Bool {
+        switch statement {
+        case .createKeyspace, .createType: true
+        case .createTable(let table): !table.properties.contains { $0.name == "id" }
+        default: false
+        }
     }
 
     /// Nodes that have missed a change can still form a write quorum among themselves. Their writes would go to a dropped

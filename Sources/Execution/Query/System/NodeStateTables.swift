@@ -109,6 +109,13 @@ package enum NodeStateTables {
             clustering: [("id", .bigint)],
             [("bytes", .bigint), ("consumed_bytes", .bigint), ("state", .text), ("table_name", .text)]),
         view(
+            "jobs", "background work of all nodes", partition: [("node", .text)], clustering: [("id", .text)],
+            [
+                ("done", .bigint), ("duration_ms", .bigint), ("kind", .text), ("last_error", .text),
+                ("started_at", .timestamp), ("state", .text), ("subject", .text), ("total", .bigint), ("unit", .text),
+                ("waits_for", .text),
+            ]),
+        view(
             "cql_metrics", "metrics of CQL statements", partition: [("name", .text)], [("value", .double)]),
         view(
             "batch_metrics", "partitions per batch", partition: [("name", .text)],

@@ -1,5 +1,6 @@
 import CQL
 public import Driver
+import Environment
 
 /// A transaction may have been applied. Run it again with `id` to get its result; it is applied at most once.
 public struct TransactionOutcomeUnknown: Error, CustomStringConvertible {
@@ -30,7 +31,8 @@ extension CQLSession {
         // The body may end with a comment.
         let statement: CQLStatement = "BEGIN TRANSACTION USING ID \(id) \(body)\nCOMMIT TRANSACTION"
         let start: UInt64 = host.time.monotonicNanoseconds
-        var (mayBeApplied, pause): (Bool, Duration) = (false, .milliseconds(20))
+        var mayBeApplied: Bool = false
+        var backoff = Backoff(from: .milliseconds(20), to: .seconds(1), jitter: host.entropy)
         while true {
             do {
                 return try await execute(statement, options: options)
@@ -40,12 +42,12 @@ extension CQLSession {
                 let failure: TransactionFailure = TransactionFailure(error)
                 mayBeApplied = mayBeApplied || failure == .unknown
                 let elapsed: Duration = .nanoseconds(host.time.monotonicNanoseconds &- start)
+                let pause: Duration = backoff.next()
                 if failure == .permanent || isClosed || elapsed + pause >= retryingFor {
                     throw mayBeApplied ? TransactionOutcomeUnknown(id: id, cause: error) : error
                 }
+                try await host.time.sleep(for: pause)
             }
-            try await host.time.sleep(for: pause * Int(50 + host.entropy.next() % 51) / 100)
-            pause = min(pause * 2, .seconds(1))
         }
     }
 }

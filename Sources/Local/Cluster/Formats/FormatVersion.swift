@@ -85,6 +85,12 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let largeRows = FormatVersion(rawValue: 16)
     /// Requests during a ring change need a quorum of the old and of the new replicas, and a rack is replaced at once.
     package static let jointQuorums = FormatVersion(rawValue: 16)
+    /// Repairs bundle their requests and compare sums within a leaf, and missed writes are reported to the repairer.
+    package static let repairBundles = FormatVersion(rawValue: 16)
+    /// The metadata says whether repair is paused, and which hours it prefers.
+    package static let repairPolicies = FormatVersion(rawValue: 16)
+    /// Nodes that compete for the metadata take turns.
+    package static let proposalTurns = FormatVersion(rawValue: 16)
 
     /// The newest version that this release supports.
     package static let newest = FormatVersion(rawValue: 16)

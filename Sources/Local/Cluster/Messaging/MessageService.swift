@@ -38,6 +38,8 @@ package final class MessageService: Messenger, Sendable {
         listener.withLock { $0 = bound }
     }
 
+    package var formats: FormatVersion { context.identity.written }
+
     package var health: PeerHealth { context.health }
 
     package func conditions(of nodes: [NodeID]) -> [PeerCondition] {

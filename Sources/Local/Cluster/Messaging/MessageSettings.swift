@@ -86,7 +86,7 @@ extension Verb {
         case .ping, .gossipSyn, .gossipAck, .hello, .goodbye, .clock, .hears, .metadataFetch, .metadataPrepare,
             .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear, .ringProgress,
             .ringReady, .metricHistory, .examine,
-            .backupProgress, .viewStatus, .changeStatus, .memberClaim, .truncationDeadline:
+            .backupProgress, .viewStatus, .changeStatus, .memberClaim, .truncationDeadline, .metadataTurn:
             .control
         case .probe, .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
             .paxosPropose, .paxosCommit, .paxosPrepareWrite, .paxosRecordGroup, .intentFence, .paxosHoldingRead,
@@ -97,7 +97,8 @@ extension Verb {
         case .readRange, .findPlaces, .hint, .streamOpen, .streamFile, .streamRows, .streamClose, .streamTruncated,
             .streamDeletions, .streamSize, .streamLeaves, .streamHashes, .backupTask, .viewCheck, .changeRead,
             .repairCut,
-            .repairLeaves, .repairUnits, .repairFetch, .repairApply, .repairMark, .repairFetchPart, .repairHold:
+            .repairLeaves, .repairUnits, .repairFetch, .repairApply, .repairMark, .repairFetchPart, .repairHold,
+            .repairBundle, .repairSums, .repairMissed, .report:
             .bulk
         }
     }

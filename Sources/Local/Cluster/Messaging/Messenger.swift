@@ -64,9 +64,14 @@ package protocol Messenger: Sendable {
 
     /// Returns the health of each node, as `PeerHealth` estimates it.
     func conditions(of nodes: [NodeID]) -> [PeerCondition]
+
+    /// The formats that all nodes understand.
+    var formats: FormatVersion { get }
 }
 
 extension Messenger {
+    package var formats: FormatVersion { .newest }
+
     package func conditions(of nodes: [NodeID]) -> [PeerCondition] { nodes.map { _ in PeerCondition() } }
 
     /// Returns the members that are far behind the best of their datacenter, and those of them whose disk hangs.

@@ -101,7 +101,7 @@ extension PeerLink {
 
     /// Resets the backoff, so that the next message connects immediately.
     func resetBackoff() {
-        failureCount = 0
+        backoff = nil
         retryAtNanoseconds = 0
     }
 
@@ -123,13 +123,10 @@ extension PeerLink {
     /// Delays the next connection attempt by exponential backoff with jitter.
     private func backOff() {
         let settings: MessageSettings = shard.context.settings
-        let shortest: UInt64 = settings.minimumBackoff.clampedNanoseconds
-        let longest: UInt64 = settings.maximumBackoff.clampedNanoseconds
-        let doubled: UInt64 = min(longest, shortest << UInt64(min(failureCount, 16)))
-        failureCount += 1
-        let half: UInt64 = doubled / 2
-        let jitter: UInt64 = shard.context.host.entropy.next() % (half + 1)
-        retryAtNanoseconds = shard.now &+ half &+ jitter
+        backoff =
+            backoff
+            ?? Backoff(from: settings.minimumBackoff, to: settings.maximumBackoff, jitter: shard.context.host.entropy)
+        retryAtNanoseconds = shard.now &+ (backoff?.next().clampedNanoseconds ?? 0)
         if role == .outgoing, lane == .data { shard.noteSilence(of: peer, isUnreachable: true) }
     }
 }

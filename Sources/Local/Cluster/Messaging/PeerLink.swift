@@ -59,7 +59,8 @@ public final class PeerLink: @unchecked Sendable {
 
     /// Counts connection attempts, so that late events of an earlier attempt are ignored.
     var attempt: UInt32 = 0
-    var failureCount = 0
+    /// Nil until a connection fails.
+    var backoff: Backoff?
     var retryAtNanoseconds: UInt64 = 0
     var openedAtNanoseconds: UInt64 = 0
     /// The send time of the first request since data last arrived from the peer, or 0 if there is none.

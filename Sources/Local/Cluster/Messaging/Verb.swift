@@ -21,6 +21,7 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case metadataPrepare = 17
     case metadataAccept = 18
     case metadataCommit = 19
+    case metadataTurn = 20
 
     // Reads and writes.
     case mutation = 32
@@ -85,12 +86,19 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case repairFetchPart = 134
     /// Keeps the tombstones of a table while another node imports it.
     case repairHold = 135
+    /// Several of the requests above.
+    case repairBundle = 136
+    case repairSums = 137
+    /// Tells the repairer of some ranges that writes were missed in them.
+    case repairMissed = 138
 
     // Monitoring.
     /// The metric history of a node, for the dashboard.
     case metricHistory = 160
     /// A node's measurements, for `nodetool doctor`.
     case examine = 161
+    /// A node's part of a report on the whole cluster.
+    case report = 162
     // Backup and restore.
     /// Starts a node's task of a backup job, or asks for its progress.
     case backupTask = 176

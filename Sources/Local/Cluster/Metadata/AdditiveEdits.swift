@@ -4,7 +4,7 @@ import Synchronization
 
 /// The latest consecutive decided edits whose effect on requests is limited.
 ///
-/// Most only add keyspaces, tables, views, types or grants, or concern backups. A request that was valid before such an
+/// Most only add keyspaces, tables, views, types or grants, or concern backups or repair. A request that was valid before such an
 /// edit means the same after it. Others add a role, or change some tables and leave the rest alone. A node whose disk is
 /// too slow to store or apply them can therefore go on coordinating (docs/decisions/peer-health.md).
 package final class AdditiveEdits: Sendable {
@@ -18,7 +18,7 @@ package final class AdditiveEdits: Sendable {
     }
 
     private static let kinds: Set<Substring> = [
-        "schema", "lineage", "keyspace", "table", "type", "grant", "role", "backup",
+        "schema", "lineage", "keyspace", "table", "type", "grant", "role", "backup", "repair",
     ]
     private static let changeLimit: Int = 256
 

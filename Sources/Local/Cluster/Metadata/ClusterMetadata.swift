@@ -34,8 +34,10 @@ package struct ClusterMetadata: Hashable, Sendable {
     package var lostNodes: Set<NodeID> = []
     /// Backup jobs and schedules, by name. The `Backup` target defines their contents.
     package var backupRecords: [String: [UInt8]] = [:]
+    package var repairPolicy = RepairPolicy()
     /// Empty before format 15.
     var lineage: MetadataLineage = MetadataLineage()
+    var recentPlacements = RecentPlacements()
 
     /// The maximum number of concurrent ring changes. They must not overlap.
     package static let maximumChangeCount = 4
@@ -195,7 +197,9 @@ package struct ClusterMetadata: Hashable, Sendable {
         if let changed = try changingTables(edit) { return changed }
         var entries: MetadataEntries = MetadataEntries(self)
         entries.apply(edit)
-        return try entries.metadata(epoch: edit.epoch)
+        var next: ClusterMetadata = try entries.metadata(epoch: edit.epoch)
+        next.recentPlacements = recentPlacements
+        return next
     }
 }
 

@@ -38,7 +38,7 @@ extension MetadataEntries {
                 guard path[1] == member.id.description else { throw MetadataEntries.mismatch }
                 members.append(member)
             case ("name", 2): names[path[1]] = try MetadataEntries.nodeName(value)
-            case ("formats", 1), ("lineage", 1): break
+            case ("formats", 1), ("lineage", 1), ("repair", 1): break
             case ("placement", 1): placementEpoch = try MetadataEntries.placementEpoch(value)
             case ("change", 2):
                 let change: RingChange = try RingChangeCodec.decode(value)
@@ -70,6 +70,7 @@ extension MetadataEntries {
         metadata.lostNodes = ownership.lostNodes
         metadata.backupRecords = backupRecords
         if let entry = entries.first(where: { $0.key == "lineage" }) { metadata.lineage = try .init(entry.value) }
+        if let entry = entries.first(where: { $0.key == "repair" }) { metadata.repairPolicy = try .init(entry.value) }
         try MetadataEntries.checkReferences(metadata)
         if formats < .rangeStates { metadata.inferPhases() }
         return metadata

@@ -155,6 +155,7 @@ struct MetadataEntries: Hashable, Sendable {
         for change in metadata.changes {
             entries.append(("change/\(change.id)", RingChangeCodec.encode(change, metadata.formats)))
         }
+        if metadata.repairPolicy != RepairPolicy() { entries.append(("repair", metadata.repairPolicy.bytes)) }
         for (name, value) in metadata.backupRecords { entries.append(("backup/" + name, value)) }
         return entries + OwnershipEntries.all(of: metadata)
     }

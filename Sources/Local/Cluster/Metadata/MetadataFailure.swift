@@ -34,6 +34,11 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
     /// This node could not persist the change. If `isDecided`, it takes effect anyway.
     case notPersisted(reason: String, isDecided: Bool)
 
+    /// Whether only other changes were in the way.
+    package var isContention: Bool {
+        if case .contended = self { true } else { self == .expired }
+    }
+
     package var description: String {
         switch self {
         case .noMajority(let reachable, let needed, let isUncertain) where reachable >= needed:

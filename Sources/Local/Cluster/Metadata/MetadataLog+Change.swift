@@ -18,6 +18,7 @@ private struct ChangeOptions {
     let confirmsError: Bool
     /// How many attempts this node had begun when the change arrived.
     let earlierAttemptCount: UInt64
+    var joinable: JoinableChange?
 
     var isRequested: Bool { requestDeadline != nil }
 }
@@ -46,55 +47,71 @@ extension MetadataLog {
     }
 
     /// Proposes the change of a statement, which took its deadline on arrival. A no-op is confirmed.
+    ///
+    /// - Parameter isJoinable: whether it may share its epoch with other such changes. `body` then gets their result.
     package func change(
-        by deadline: Deadline, confirmsError: Bool = false,
-        _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
+        by deadline: Deadline, confirmsError: Bool = false, isJoinable: Bool = false,
+        _ body: @escaping @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> ClusterMetadata {
         let options = ChangeOptions(
             timeout: deadline.remaining(host.time), requestDeadline: deadline, confirmsNoChange: true,
-            confirmsError: confirmsError, earlierAttemptCount: attemptCount)
+            confirmsError: confirmsError, earlierAttemptCount: attemptCount,
+            joinable: isJoinable ? JoinableChange(by: deadline, body) : nil)
         return try await change(options, body)
     }
 
     private func change(_ options: ChangeOptions, _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?)
         async throws -> ClusterMetadata
     {
-        guard await lock(.propose, until: options.requestDeadline) else {
+        if let joinable = options.joinable { joinableChanges.append(joinable) }
+        let isLocked: Bool = await lock(.propose, until: options.requestDeadline)
+        joinableChanges.removeAll { $0 === options.joinable }
+        var result: Result<ClusterMetadata, any Error>? = options.joinable?.result
+        guard isLocked || result != nil else {
+            if options.joinable?.editIDs.isEmpty == false { throw MetadataFailure.contended(isUncertain: true) }
             // A lost majority is what holds up the queue, and what the operator has to know.
             guard case .noMajority? = lastOutcome else { throw MetadataFailure.expired }
             throw failure(lastOutcome, isUncertain: false)
         }
-        let result: Result<ClusterMetadata, any Error>
-        do { result = .success(try await propose(options, body)) } catch { result = .failure(error) }
-        unlock(.propose)
+        if result == nil {
+            var batch = ChangeBatch(by: options.joinable?.deadline)
+            do { result = .success(try await propose(options, &batch, body)) } catch { result = .failure(error) }
+            batch.finish(result, decided: recentEdits)
+            await turns.end()
+        }
+        if isLocked { unlock(.propose) }
         // A no-op or an error also relies on the last edit, so its client may expect that on other nodes.
         _ = await announcement?.results()
-        return try result.get()
+        return try (result ?? .failure(MetadataFailure.expired)).get()
     }
 
     /// The caller must hold the proposal lock. Ballots rise across epochs, which favors the change that has lost most often.
-    private func propose(_ options: ChangeOptions, _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?)
-        async throws -> ClusterMetadata
-    {
+    private func propose(
+        _ options: ChangeOptions, _ batch: inout ChangeBatch,
+        _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
+    ) async throws -> ClusterMetadata {
         let deadline: Deadline = options.requestDeadline ?? Deadline(options.timeout, host.time)
         var proposedEditIDs: Set<UUID> = []
         var round: UInt64 = 1
-        var backoffCount: Int = 0
+        var backoff = Backoff(from: settings.initialBackoff, to: settings.maximumBackoff, jitter: host.entropy)
+        var hasTurn: Bool = await turns.wasContended ? await takeTurn(afterCollision: false, until: deadline) : false
         // The epochs for which a voter may have accepted an edit of this change.
         var openEpochs: Set<UInt64> = []
-        defer { if options.isRequested, let epoch = openEpochs.max() { settleInBackground(epoch) } }
+        defer {
+            batch.isUncertain = !openEpochs.allSatisfy(knowsDecision)
+            if options.isRequested, let epoch = openEpochs.max() { settleInBackground(epoch) }
+        }
         while true {
             guard !isStopped else { throw MetadataFailure.stopped }
             guard let before = metadata else { throw MetadataFailure.notStarted }
             // Another proposer may have completed a failed attempt in the meantime.
             if recentEdits.contains(where: { proposedEditIDs.contains($0.id) }) {
                 latecomers = nil
-                await waitForDelivery(before.epoch)
-                return before
+                return await delivered(before)
             }
             var edit: MetadataEdit?
             var bodyError: (any Error)?
-            do { edit = try await self.edit(before, body) } catch {
+            do { edit = try await self.edit(before, &batch, body) } catch {
                 // This very change may have caused the error, because a snapshot does not show its edits.
                 guard openEpochs.allSatisfy(knowsDecision) else { throw MetadataFailure.contended(isUncertain: true) }
                 guard options.confirmsError, options.confirmsNoChange, before.voters != [identity.id] else {
@@ -104,10 +121,7 @@ extension MetadataLog {
             }
             if edit == nil {
                 if metadata?.epoch != before.epoch { continue }
-                if !options.confirmsNoChange || before.voters == [identity.id] {
-                    await waitForDelivery(before.epoch)
-                    return before
-                }
+                if !options.confirmsNoChange || before.voters == [identity.id] { return await delivered(before) }
             } else if !options.isRequested, latecomers != nil {
                 try await waitForLatecomers(until: deadline.nanoseconds)
                 continue
@@ -117,21 +131,46 @@ extension MetadataLog {
             if mayBeCompleted, edit != nil { openEpochs.insert(before.epoch + 1) }
             // Voters keep the promises of failed attempts, even this node's own, so the next ballot must be higher.
             round &+= 1
+            // The other nodes need not wait for this node's disk.
+            if case .chosen(let chosen) = outcome, proposedEditIDs.contains(chosen.id) { await turns.end() }
             if try await processOutcome(outcome), edit == nil, options.isRequested || epoch == before.epoch {
                 if let bodyError { throw bodyError }
-                await waitForDelivery(before.epoch)
-                return before
+                return await delivered(before)
             }
             if case .preempted(let ballot) = outcome { round = max(round, ballot.round &+ 1) }
             if recentEdits.contains(where: { proposedEditIDs.contains($0.id) }) { continue }
             if deadline.hasPassed(host.time) {
                 throw failure(outcome, isUncertain: !openEpochs.allSatisfy(knowsDecision))
             }
-            // If another node's change was chosen, retry without backoff.
-            if case .chosen = outcome { continue }
-            try await backOff(backoffCount)
-            backoffCount += 1
+            try await prepareRetry(after: outcome, &hasTurn, &backoff, until: deadline)
         }
+    }
+
+    private func delivered(_ metadata: ClusterMetadata) async -> ClusterMetadata {
+        await waitForDelivery(metadata.epoch)
+        return metadata
+    }
+
+    private func prepareRetry(
+        after outcome: EpochProposal.Outcome, _ hasTurn: inout Bool, _ backoff: inout Backoff, until deadline: Deadline
+    ) async throws {
+        if !hasTurn, outcome.showsCompetitor {
+            hasTurn = await takeTurn(afterCollision: true, until: deadline)
+            if hasTurn { return }
+        }
+        // If another node's change was chosen, retry without backoff.
+        if case .chosen = outcome { return }
+        try await backoff.sleep(host.time)
+    }
+
+    private func takeTurn(afterCollision: Bool, until deadline: Deadline) async -> Bool {
+        let voters: [NodeID] =
+            metadata?.voters.filter { liveness?.isAlive($0) != false || !silentMembers.contains($0) } ?? []
+        guard let usher = await turns.take(at: voters, afterCollision: afterCollision, until: deadline) else {
+            return false
+        }
+        _ = await catchUp(from: usher)
+        return true
     }
 
     /// Whether this node has seen the edit that was decided for an epoch.
@@ -148,11 +187,12 @@ extension MetadataLog {
     private func settle(_ epoch: UInt64) async {
         var round: UInt64 = 1
         while self.epoch < epoch, !isStopped {
-            do { try await host.time.sleep(for: settings.maximumBackoff) } catch { return }
+            guard await host.time.tick(settings.maximumBackoff) else { return }
             await lock(.propose)
             defer { unlock(.propose) }
             guard let before = metadata, before.epoch < epoch, !isStopped else { return }
-            let outcome: EpochProposal.Outcome = await vote(on: fence(after: before), from: before, round).outcome
+            let outcome: EpochProposal.Outcome = await vote(on: author.fence(after: before), from: before, round)
+                .outcome
             if case .preempted(let ballot) = outcome { round = max(round, ballot.round) }
             round &+= 1
             // An edit that cannot be stored is decided all the same, and the next round learns it again.
@@ -188,7 +228,8 @@ extension MetadataLog {
 
     /// Returns the edit that `body` asks for, or nil if there is none.
     private func edit(
-        _ before: ClusterMetadata, _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
+        _ before: ClusterMetadata, _ batch: inout ChangeBatch,
+        _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> MetadataEdit? {
         let desired: ClusterMetadata?
         do { desired = try body(before) } catch {
@@ -197,36 +238,16 @@ extension MetadataLog {
             if metadata?.epoch != before.epoch { return nil }
             throw error
         }
-        if var desired {
-            let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
-            var edit = MetadataEdit(from: before, to: desired, id: id)
-            if !edit.isEmpty, recordProposer(of: id, at: edit.epoch, in: &desired) {
-                edit = MetadataEdit(from: before, to: desired, id: id)
-            }
-            try sizeLimit.check(edit, from: before, to: desired)
-            if !edit.isEmpty {
-                // A decided edit that no node can apply would block all later ones. A sole voter decides by applying it.
-                if before.voters != [identity.id] { _ = try before.applying(edit) }
-                return edit
-            }
+        // A batch that is too large must not fail its first change.
+        if let desired, let joined = batch.extending(desired, with: joinableChanges),
+            let edit = try? author.edit(from: before, to: joined)
+        {
+            batch.noteProposal(edit)
+            return edit
         }
+        if let desired, let edit = try author.edit(from: before, to: desired) { return edit }
         await confirmNewest(before)
         return nil
-    }
-
-    /// Returns an edit that only uses up the next epoch. No edit that was proposed earlier can be decided after it.
-    private func fence(after before: ClusterMetadata) -> MetadataEdit {
-        let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
-        var after: ClusterMetadata = before
-        _ = recordProposer(of: id, at: before.epoch + 1, in: &after)
-        return MetadataEdit(from: before, to: after, id: id)
-    }
-
-    /// Returns whether the lineage has changed.
-    private func recordProposer(of edit: UUID, at epoch: UInt64, in desired: inout ClusterMetadata) -> Bool {
-        let proposer: UInt64 = proposerID ?? edit.low
-        proposerID = proposer
-        return desired.formats >= .rangeStates && desired.lineage.record(proposer, at: epoch)
     }
 
     /// Makes one attempt. Its outcome is `.undecided` if there is no edit, or if the edit was withdrawn at the deadline.
@@ -242,7 +263,7 @@ extension MetadataLog {
         // A confirmation waits for the slowest voter or uses an epoch, so it serves all no-ops that arrived before it.
         if round == 1, lastConfirmingAttempt > options.earlierAttemptCount { return (.undecided, false) }
         // A silent voter may hold the edit of a failed GRANT, which must not follow a REVOKE that finds nothing to do.
-        let fence: MetadataEdit = fence(after: before)
+        let fence: MetadataEdit = author.fence(after: before)
         let mayAllAnswer: Bool = silentMembers.isDisjoint(with: before.voters)
         let outcome: EpochProposal.Outcome =
             await vote(on: mayAllAnswer ? nil : fence, fence: fence, from: before, round).outcome
@@ -364,13 +385,13 @@ extension MetadataLog {
         guard let metadata, !isStopped else { return }
         await confirmNewest(metadata)
     }
+}
 
-    /// Sleeps for an exponential backoff with jitter, so that competing proposers stop colliding.
-    func backOff(_ attempt: Int) async throws {
-        let longest: UInt64 = settings.maximumBackoff.clampedNanoseconds
-        let first: UInt64 = settings.initialBackoff.clampedNanoseconds
-        let bound: UInt64 = max(1, min(longest, first << UInt64(min(attempt, 20))))
-        let nanoseconds: UInt64 = bound / 4 + host.entropy.next() % bound
-        try await host.time.sleep(for: .nanoseconds(Int64(clamping: nanoseconds)))
+extension EpochProposal.Outcome {
+    fileprivate var showsCompetitor: Bool {
+        switch self {
+        case .chosen, .preempted, .behind: true
+        case .undecided, .noMajority: false
+        }
     }
 }

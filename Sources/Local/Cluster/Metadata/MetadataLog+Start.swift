@@ -48,7 +48,16 @@ extension MetadataLog {
         guard let known = metadata else { throw MetadataFailure.notStarted }
         await waitForDelivery(known.epoch)
         switch known.member(identity.id)?.state {
-        case nil: try await join(until: deadline, joins)
+        case nil:
+            // Losing against other nodes shows that the cluster makes progress, so it is no reason to give up.
+            while true {
+                do {
+                    try await join(until: deadline, joins)
+                    break
+                } catch let failure as MetadataFailure where failure.isContention {
+                    guard await sleepBeforeRetry() else { throw MetadataFailure.stopped }
+                }
+            }
         case .left: throw MetadataFailure.left
         default: inBackground("metadata-entry") { log in await log.updateOwnEntry() }
         }
@@ -228,7 +237,7 @@ extension MetadataLog {
         }
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ settings.catchUpTimeout.clampedNanoseconds
         while !isStopped, await !signal.isFinished, host.time.monotonicNanoseconds < deadline {
-            do { try await host.time.sleep(for: .milliseconds(5)) } catch { return }
+            guard await host.time.tick(.milliseconds(5)) else { return }
         }
     }
 
@@ -240,8 +249,7 @@ extension MetadataLog {
 
     /// Sleeps before a retry. Returns false if the node is stopping.
     private func sleepBeforeRetry() async -> Bool {
-        do { try await host.time.sleep(for: settings.maximumBackoff) } catch { return false }
-        return !isStopped
+        await host.time.tick(settings.maximumBackoff) && !isStopped
     }
 
     /// Updates the voters if they differ from `chosenVoters`. Members wait by rank, so normally only the first

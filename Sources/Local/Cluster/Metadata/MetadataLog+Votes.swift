@@ -6,6 +6,7 @@ extension MetadataLog {
             messenger.handle(verb) { message in try await self.vote(message) }
         }
         messenger.handle(.metadataCommit) { message in try await self.commit(message) }
+        messenger.handle(.metadataTurn) { [turns] message in await turns.respond(to: message) }
         messenger.handle(.metadataFetch) { message in try await self.fetch(message) }
     }
 

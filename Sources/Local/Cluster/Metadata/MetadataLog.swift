@@ -1,4 +1,4 @@
-package import DataModel
+import DataModel
 package import Environment
 import Synchronization
 
@@ -52,48 +52,7 @@ package actor MetadataLog {
         case never
     }
 
-    /// Timeouts and retention limits.
-    package struct Settings: Sendable {
-        package var voteTimeout: Duration = .seconds(1)
-        /// The timeout for fetching edits or a snapshot.
-        package var fetchTimeout: Duration = .seconds(5)
-        /// The timeout for a background fetch, which blocks nothing. It allows for the largest edit at 2 Mbit/s.
-        package var followTimeout: Duration = .seconds(150)
-        /// How long to wait for a fetch before also fetching from the next node that reports a newer epoch. It doubles
-        /// with each unanswered request, so that duplicates of a large response do not saturate a slow link.
-        package var fetchRetryDelay: Duration = .milliseconds(500)
-        /// How long to wait for members to acknowledge a change before reporting success to the caller.
-        package var commitTimeout: Duration = .milliseconds(300)
-        package var founding: Founding = .afterWaitingForSeeds
-        /// How long the first seed waits for silent seeds before it founds a cluster. They may belong to one and be
-        /// starting.
-        package var foundingTimeout: Duration = .seconds(30)
-        /// Replaces `foundingTimeout` if the only silent seeds are host names that do not resolve.
-        package var unresolvedSeedTimeout: Duration = .seconds(5)
-        /// How long a restarting node waits to catch up from its peers.
-        package var catchUpTimeout: Duration = .seconds(2)
-        /// How long a node that has restarted waits for one more member before it makes automatic edits.
-        package var latecomerTimeout: Duration = .seconds(60)
-        package var seedTimeout: Duration = .seconds(1)
-        package var seedInterval: Duration = .milliseconds(100)
-        /// The base of the exponential backoff between attempts. `maximumBackoff` is its cap.
-        package var initialBackoff: Duration = .milliseconds(10)
-        package var maximumBackoff: Duration = .seconds(1)
-        /// The delay per rank before a member proposes a change that every member sees is needed.
-        package var rankDelay: Duration = .milliseconds(500)
-        /// The number of edits between snapshots.
-        package var snapshotInterval = 64
-        /// The number of edits kept in memory for nodes that are behind.
-        package var retainedEditCount = 256
-        /// The size limit for those edits. The oldest are evicted first, and the last few are always kept.
-        package var retainedByteCount = 8 << 20
-        /// The initial schema of a cluster that this node founds.
-        package var foundingSchema = Schema()
-        /// `clone_name`: if not empty, it determines half of the cluster ID.
-        package var cloneName: String = ""
-
-        package init() {}
-    }
+    package typealias Settings = MetadataSettings
 
     let host: Host
     let messenger: any Messenger
@@ -112,11 +71,14 @@ package actor MetadataLog {
     var acceptor = EpochAcceptor(epoch: 1)
     private var recentByteCount = 0
     private var savedEditCount = 0
-    var sizeLimit: MetadataSizeLimit = MetadataSizeLimit()
+    var author: EditAuthor
     var isStopped = false
     private var locks = MetadataLocks()
     /// Whether this node founded its cluster during this start.
     package internal(set) var hasFounded = false
+    let turns: ProposalTurns
+    /// The changes that wait for the proposal lock and may join an earlier one, oldest first.
+    var joinableChanges: [JoinableChange] = []
     var attempt: ProposalInFlight?
     var attemptCount: UInt64 = 0
     /// The number of the last attempt that proved that no newer edit was decided, and that no pending one can be.
@@ -138,8 +100,6 @@ package actor MetadataLog {
     var isUpdatingMovedMembers = false
     /// Nil unless this node holds back its automatic edits after a restart.
     var latecomers: LatecomerWait?
-    /// Identifies this process in the lineage, from its first edit on.
-    var proposerID: UInt64?
     /// Called with a member's new address before the metadata has it.
     private(set) var addressSeen: (@Sendable (NodeID, SocketAddress) -> Bool)?
     private var listener: (@Sendable (ClusterMetadata) async -> Void)?
@@ -156,6 +116,8 @@ package actor MetadataLog {
         self.messenger = messenger
         self.identity = identity
         self.settings = settings
+        self.author = EditAuthor(local: identity.id, entropy: host.entropy)
+        self.turns = ProposalTurns(host: host, messenger: messenger)
         self.store = MetadataStore(disk: host.disk, directory: directory)
     }
 
@@ -250,7 +212,7 @@ package actor MetadataLog {
             throw error
         }
         savedEditCount += 1
-        sizeLimit.note(decided: edit)
+        author.sizeLimit.note(decided: edit)
         recentEdits.append(edit)
         recentByteCount += edit.byteCount
         trimRecent()
@@ -403,7 +365,7 @@ package actor MetadataLog {
 
     private func expireWaiters(at deadline: Deadline) async {
         while !deadline.hasPassed(host.time) {
-            do { try await host.time.sleep(for: deadline.remaining(host.time)) } catch { return }
+            guard await host.time.tick(deadline.remaining(host.time)) else { return }
         }
         locks.expire { $0.forbidsStart(host.time) }
     }

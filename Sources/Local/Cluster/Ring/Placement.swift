@@ -17,18 +17,36 @@ public final class Placement: Sendable {
         self.sets = sets
     }
 
+    /// Returns the same placement with sets that belong to a keyspace.
+    func copy(for keyspace: String) -> Placement {
+        var copies: [ObjectIdentifier: ReplicaSet] = [:]
+        for set in distinctSets { copies[ObjectIdentifier(set)] = ReplicaSet(set, keyspace: keyspace) }
+        return Placement(strategy: strategy, ends: ends, sets: sets.compactMap { copies[ObjectIdentifier($0)] })
+    }
+
     /// Returns the replicas of a token.
     ///
     /// Hot: once per request. A binary search without allocation.
     @inlinable
     public func replicas(of token: Token) -> ReplicaSet {
+        let index: Int = firstEnd(from: token)
+        return sets[index == ends.count ? 0 : index]
+    }
+
+    /// Returns the replicas of all ranges that overlap `tokens`.
+    package func replicas(in tokens: ClosedRange<Token>) -> [ReplicaSet] {
+        (firstEnd(from: tokens.lowerBound)...firstEnd(from: tokens.upperBound)).map { sets[$0 == ends.count ? 0 : $0] }
+    }
+
+    @inlinable @inline(__always)
+    func firstEnd(from token: Token) -> Int {
         var low = 0
         var high: Int = ends.count
         while low < high {
             let middle: Int = (low &+ high) >> 1
             if ends[middle] < token { low = middle &+ 1 } else { high = middle }
         }
-        return sets[low == ends.count ? 0 : low]
+        return low
     }
 
     /// The ranges of the ring, sorted by end token. The first one wraps.

@@ -24,21 +24,27 @@ package struct Rebalance: Sendable {
     private static let trialCount: Int = 16
     private static let visitLimit: Int = 30_000
 
-    /// Balances each datacenter for the highest replication factor of its user keyspaces that not all nodes replicate.
-    package init(_ metadata: ClusterMetadata) async {
-        let strategies: [ReplicationStrategy] = metadata.keyspacesByStrategy
-            .filter { !ClusterMetadata.builtInKeyspaces.isSuperset(of: $0.keyspaces) }.map(\.strategy)
-        let isSimple: Bool =
-            !strategies.isEmpty && strategies.allSatisfy { if case .simple = $0 { true } else { false } }
+    /// Balances each datacenter for the replication factor that has the most data, among those of its user keyspaces
+    /// that not all nodes replicate. Among equals, it takes the highest.
+    ///
+    /// - Parameter byteCounts: the sizes of keyspaces, as far as they are known.
+    package init(_ metadata: ClusterMetadata, byteCounts: [String: Int] = [:]) async {
+        let all: [(strategy: ReplicationStrategy, byteCount: Int)] = metadata.keyspacesByStrategy.compactMap { group in
+            let names: [String] = group.keyspaces.filter { !ClusterMetadata.builtInKeyspaces.contains($0) }
+            return names.isEmpty ? nil : (group.strategy, names.reduce(0) { $0 + (byteCounts[$1] ?? 0) })
+        }
+        let isSimple: Bool = !all.isEmpty && all.allSatisfy { if case .simple = $0.strategy { true } else { false } }
         await self.init(metadata.members, isSimple: isSimple) { datacenter, nodeCount in
-            let factors: [Int] = strategies.compactMap { (strategy: ReplicationStrategy) -> Int? in
-                if case .simple(let factor) = strategy {
-                    isSimple ? factor : nil
-                } else {
-                    strategy.factor(in: datacenter)
-                }
-            }.filter { $0 > 0 }
-            return factors.filter { $0 < nodeCount }.max() ?? factors.max() ?? 3
+            var weights: [Int: Int] = [:]
+            for (strategy, byteCount) in all {
+                let factor: Int? =
+                    if case .simple(let factor) = strategy { isSimple ? factor : nil } else {
+                        strategy.factor(in: datacenter)
+                    }
+                if let factor, factor > 0 { weights[factor, default: 0] += byteCount }
+            }
+            return weights.filter { $0.key < nodeCount }.max { ($0.value, $0.key) < ($1.value, $1.key) }?.key ?? weights
+                .keys.max() ?? 3
         }
     }
 

@@ -86,6 +86,14 @@ public final class ReplicaSet: Sendable {
             ?? ReplicaCount(datacenter: localDatacenter, natural: 0, pending: 0)
     }
 
+    init(_ other: ReplicaSet, keyspace: String) {
+        self.keyspace = keyspace
+        (self.natural, self.pending, self.staying) = (other.natural, other.pending, other.staying)
+        (self.counts, self.local, self.countIndexes) = (other.counts, other.local, other.countIndexes)
+        (self.isHandedOver, self.isLocal, self.omitsDead) = (other.isHandedOver, other.isLocal, other.omitsDead)
+        (self.fingerprint, self.strategy, self.transition) = (other.fingerprint, other.strategy, other.transition)
+    }
+
     private static func fingerprint(_ groups: [[NodeID]]) -> UInt64 {
         var writer = ByteWriter(capacity: 128)
         for group in groups {

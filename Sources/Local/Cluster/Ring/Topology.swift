@@ -4,7 +4,7 @@ import Synchronization
 
 /// The members of one epoch and the data placement that follows from them.
 ///
-/// Created once for each set of members. Placements are computed on first use and cached.
+/// Placements are computed on first use, once for each ring and replication strategy.
 package final class Topology: Sendable {
     /// Sorted by ID. Includes members that have left.
     package let members: [Member]
@@ -27,28 +27,35 @@ package final class Topology: Sendable {
     private let replications: [String: [String: String]]
     /// The cluster's format version, which selects the quorum rule for ring changes.
     private let formats: FormatVersion
-    private let placements: Mutex<[PlacementKey: Placement]> = Mutex([:])
+    private let placements: PlacementTable
 
-    private struct PlacementKey: Hashable {
-        let strategy: ReplicationStrategy
-        let keyspace: String?
-    }
+    private typealias PlacementKey = PlacementTable.Key
 
     /// - Parameter local: this node, for `LocalStrategy` and the datacenter-local consistency levels.
     package convenience init(_ metadata: ClusterMetadata, local: NodeID) {
+        let ring = PlacementTable.Ring(
+            members: metadata.members, changes: metadata.changes, formats: metadata.formats, local: local)
         self.init(
-            members: metadata.members, changes: metadata.changes, epoch: metadata.placementEpoch,
-            replications: metadata.effectiveReplications, formats: metadata.formats, local: local)
+            metadata.recentPlacements.table(for: ring), epoch: metadata.placementEpoch,
+            replications: metadata.effectiveReplications)
+        placements.keepKeyspaces { replications[$0] != nil }
     }
 
     /// - Parameter changes: a member that is joining or leaving without a change is treated as if it had one.
-    package init(
+    package convenience init(
         members: [Member], changes: [RingChange] = [], epoch: UInt64 = 0,
         replications: [String: [String: String]] = [:], formats: FormatVersion = .newest, local: NodeID
     ) {
-        self.formats = formats
+        let ring = PlacementTable.Ring(members: members, changes: changes, formats: formats, local: local)
+        self.init(PlacementTable(ring), epoch: epoch, replications: replications)
+    }
+
+    private init(_ placements: PlacementTable, epoch: UInt64, replications: [String: [String: String]]) {
+        let (changes, local): ([RingChange], NodeID) = (placements.ring.changes, placements.ring.local)
+        self.placements = placements
+        self.formats = placements.ring.formats
         self.replications = replications
-        let sorted: [Member] = members.sorted { $0.id < $1.id }
+        let sorted: [Member] = placements.ring.members.sorted { $0.id < $1.id }
         var indexes: [NodeID: Int] = [:]
         for (index, member) in sorted.enumerated() { indexes[member.id] = index }
         let currentMembers: [Member] = sorted.filter { $0.state != .left }
@@ -104,6 +111,21 @@ package final class Topology: Sendable {
         return placement(PlacementKey(strategy: strategy, keyspace: keyspace))
     }
 
+    /// Returns the same replicas as `placement(forKeyspace:replication:)`, in an object that keyspaces with the same
+    /// replication share. Use this to visit the ring, and never to route a request: its sets do not know their keyspace.
+    package func sharedPlacement(of keyspace: String, replication: [String: String]) throws(ReplicationError)
+        -> Placement
+    {
+        guard replicationChange(of: keyspace) == nil else {
+            return try placement(forKeyspace: keyspace, replication: replication)
+        }
+        return try placement(for: replications[keyspace] ?? replication)
+    }
+
+    private func replicationChange(of keyspace: String) -> RingChange? {
+        changes.first { $0.target?.keyspace == keyspace }
+    }
+
     /// Returns this topology's counterpart of the placement that `set` belongs to in another topology.
     package func placement(succeeding set: ReplicaSet) -> Placement {
         guard let keyspace = set.keyspace, let effective = replications[keyspace],
@@ -121,14 +143,14 @@ package final class Topology: Sendable {
     }
 
     private func placement(_ key: PlacementKey) -> Placement {
-        if let known = placements.withLock({ $0[key] }) { return known }
-        let change: RingChange? = changes.first { $0.target != nil && $0.target?.keyspace == key.keyspace }
-        return pendingRings.withLock { projectedRings in
-            // All shards ask at the same moment, and must share the same replica set objects.
-            if let known = placements.withLock({ $0[key] }) { return known }
-            let computed: Placement = change.flatMap { makeTransition(key, $0) } ?? makePlacement(key, &projectedRings)
-            placements.withLock { $0[key] = computed }
-            return computed
+        if let known = placements[key] { return known }
+        if let keyspace = key.keyspace {
+            let transition: Placement? = replicationChange(of: keyspace).flatMap { makeTransition(key, $0) }
+            return placements.insert(transition ?? placement(for: key.strategy).copy(for: keyspace), for: key)
+        }
+        // All shards ask at the same moment, so one computes it and the others wait.
+        return pendingRings.withLock {
+            placements[key] ?? placements.insert(makePlacement(key.strategy, &$0), for: key)
         }
     }
 
@@ -163,8 +185,8 @@ package final class Topology: Sendable {
         return Placement(strategy: key.strategy, ends: ends, sets: sets)
     }
 
-    private func makePlacement(_ key: PlacementKey, _ projectedRings: inout PendingRings) -> Placement {
-        let rule: PlacementRule = rule(for: key.strategy)
+    private func makePlacement(_ strategy: ReplicationStrategy, _ projectedRings: inout PendingRings) -> Placement {
+        let rule: PlacementRule = rule(for: strategy)
         let areRenamings: Bool =
             switch rule {
             case .next, .perDatacenter: projectedRings.effects.allSatisfy(isRenaming)
@@ -176,11 +198,11 @@ package final class Topology: Sendable {
         let sets: [ReplicaSet] = ends.map { end in
             let token: Token = Topology.last(through: end)
             let nodes: PlacedNodes = place(projectedRings.versions(of: token, rule, areRenamings: areRenamings))
-            let set: ReplicaSet = known[nodes] ?? makeSet(nodes, key.strategy, key.keyspace)
+            let set: ReplicaSet = known[nodes] ?? makeSet(nodes, strategy, nil)
             known[nodes] = set
             return set
         }
-        return Placement(strategy: key.strategy, ends: ends, sets: sets)
+        return Placement(strategy: strategy, ends: ends, sets: sets)
     }
 
     private func place(_ found: PendingRings.Versions) -> PlacedNodes {

@@ -74,9 +74,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
         self.work = host.background.run("watch clocks", on: host.loops[0]) { [weak self] in
             while let self {
                 await renewRecord()
-                do throws(CancellationError) {
-                    try await host.time.sleep(for: ClockSkewMonitor.period)
-                } catch { return }
+                guard await host.time.tick(ClockSkewMonitor.period) else { return }
                 await pollPeers()
             }
         }

@@ -99,9 +99,7 @@ final class HashTreeSaver: @unchecked Sendable {
         guard work == nil, !shard.isClosed else { return }
         let seconds: Int = max(HashTreeSaver.saveDelaySeconds, savedHashByteCount / HashTreeSaver.savedBytesPerSecond)
         work = shard.host.background.run("save hashes", on: shard.loop) { [self, shard] in
-            do throws(CancellationError) {
-                try await shard.host.time.sleep(for: .seconds(seconds))
-            } catch { return }
+            guard await shard.host.time.tick(.seconds(seconds)) else { return }
             work = nil
             await saveHashes()
         }

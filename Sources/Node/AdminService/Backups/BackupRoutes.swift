@@ -57,13 +57,13 @@ struct BackupRoutes: Sendable {
                 guard let rows = try await commands.run(plan) else { return .json(.object([])) }
                 return .json(.record(["rows": rows.json]))
             }
-            let operation: Operation = follow(try service.job(try await commands.submit(plan)), service, commands)
+            let operation: Job = follow(try service.job(try await commands.submit(plan)), service, commands)
             return waits ? .operation(operation) : .json(await operation.currentReport().json)
         }
     }
 
-    private func follow(_ job: BackupJob, _ service: BackupService, _ commands: BackupCommands) -> Operation {
-        let operation: Operation = operations.begin(job.request.kind.rawValue) { operation in
+    private func follow(_ job: BackupJob, _ service: BackupService, _ commands: BackupCommands) -> Job {
+        let operation: Job = operations.begin(job.request.kind.rawValue) { operation in
             operation.measure {
                 // The wait below reports a job that cannot be read.
                 guard let current = try? service.job(job.id), !current.hasEnded else { return nil }

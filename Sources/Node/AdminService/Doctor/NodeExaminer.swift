@@ -40,7 +40,7 @@ struct NodeExaminer: Sendable {
             try await largePartitions(tables) + Self.outstanding(busyPartitions(tables))
         }
         found += await attempt("compaction") { try await compaction(tables) }
-        found += await attempt("repair") { try repair() }
+        found += await attempt("repair") { try await repair() }
         found += await attempt("backups") { try backups() }
         found += await attempt("change feed consumers") { try await consumers() }
         found = Self.worst(of: found)
@@ -251,15 +251,16 @@ struct NodeExaminer: Sendable {
         return Dictionary(grouping: shards.joined(), by: \.subject).values.compactMap { Self.worst(of: $0).first }
     }
 
-    private func repair() throws(AdminFailure) -> [Measurement] {
+    private func repair() async throws(AdminFailure) -> [Measurement] {
         guard let continuous = services.repair.current?.continuous else { throw .unavailable("The node is starting.") }
-        return Dictionary(grouping: continuous.status(), by: \.keyspace).map { keyspace, ranges in
-            let overdue: [RangeStatus] = ranges.filter(\.isOverdue)
-            let names: String = DoctorRules.list(Set(overdue.map { "\(keyspace).\($0.table)" }).sorted())
+        let pause: String = metadata.repairPolicy.isPaused ? "; repair is paused, see nodetool resumerepair" : ""
+        return Dictionary(grouping: await continuous.summaries(), by: \.table.keyspace).map { keyspace, tables in
+            let overdue: [RepairSummary] = tables.filter { $0.overdueCount > 0 }
+            let names: String = DoctorRules.list(overdue.map { "\(keyspace).\($0.table.name)" }.sorted())
             return Measurement(
-                kind: .overdueRanges, subject: keyspace, value: overdue.count, reference: ranges.count,
-                seconds: Int(continuous.windowSeconds),
-                detail: names + (continuous.isEnabled ? "" : "; continuous_repair is off"))
+                kind: .overdueRanges, subject: keyspace, value: overdue.reduce(0) { $0 + $1.overdueCount },
+                reference: tables.reduce(0) { $0 + $1.rangeCount }, seconds: Int(continuous.windowSeconds),
+                detail: names + (continuous.isEnabled ? pause : "; continuous_repair is off"))
         }
     }
 

@@ -69,7 +69,7 @@ final class MetricsRoutes: Sendable {
         await writeInternode(&writer, services, metadata)
         await writeHints(&writer, services)
         writeBatchLog(&writer, services)
-        writeRepair(&writer, services.repair.current?.continuous)
+        await writeRepair(&writer, services.repair.current?.continuous)
         writer.family("martlet_transaction_intents_unresolved", .gauge, "Abandoned intents that cannot be resolved.")
         writer.sample(.none, services.group.coordination.transactions.sweeper.unresolvedCount)
         writeViews(&writer, await services.views.statuses(), now: time.wallMicroseconds)

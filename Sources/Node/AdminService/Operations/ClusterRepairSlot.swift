@@ -10,14 +10,14 @@ final class ClusterRepairSlot: Sendable {
     private static let magic: UInt32 = 0x4D4C_5243
     private static let lockPollInterval: Duration = .milliseconds(10)
 
-    private let operation: Mutex<Operation?> = Mutex(nil)
+    private let operation: Mutex<Job?> = Mutex(nil)
     private let isFileInUse: Atomic<Bool> = Atomic(false)
 
-    var running: Operation? { operation.withLock { $0?.hasEnded == false ? $0 : nil } }
+    var running: Job? { operation.withLock { $0?.hasEnded == false ? $0 : nil } }
 
     /// Starts an operation. Throws if one is already running.
-    func claim(_ begin: () -> Operation) throws(AdminFailure) -> Operation {
-        let started: Operation? = operation.withLock { operation in
+    func claim(_ begin: () -> Job) throws(AdminFailure) -> Job {
+        let started: Job? = operation.withLock { operation in
             if operation?.hasEnded == false { return nil }
             operation = begin()
             return operation

@@ -19,7 +19,7 @@ struct EncryptionRoutes: Sendable {
         [.work("/encryption/status") { (request) throws(AdminFailure) in try self.status(request) }]
     }
 
-    private func status(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    private func status(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         try request.refuseParameters(except: "destination")
         let (encryption, backups): (NodeEncryption, BackupService) = try source.current().services
         return operations.begin("encryptionstatus") { _ in

@@ -7,15 +7,17 @@ extension Node.Services {
 
     /// Waits until no node is still fetching ranges of these keyspaces that it gained without streaming, since it would
     /// reject a repair or rebuild. Does not wait while any node is down, because the fetch might never finish.
-    func waitForNewRanges(of keyspaces: [String], _ operation: Operation) async throws {
+    func waitForNewRanges(of keyspaces: [String], _ operation: Job) async throws {
         while let clusterMetadata = metadata.current, let node = await fillingMember(of: keyspaces, in: clusterMetadata)
         {
             try operation.checkCancellation()
             operation.note(
-                "Waiting for \(node.internode.hostText) to fetch its new ranges; see nodetool verify --status there. "
+                wait:
+                    "Waiting for \(node.internode.hostText) to fetch its new ranges; see nodetool verify --status there. "
                     + "If they have no source, nodetool scrub --accept-loss there ends the wait")
             try await host.time.sleep(for: Node.Services.fillingPollInterval)
         }
+        operation.note(wait: nil)
     }
 
     private func fillingMember(of keyspaces: [String], in clusterMetadata: ClusterMetadata) async -> Member? {

@@ -27,7 +27,7 @@ struct ImportRoutes: Sendable {
         [.work("/import") { (request) throws(AdminFailure) in try self.importFiles(request) }]
     }
 
-    private func importFiles(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    private func importFiles(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         let services: any ImportServices = try source.current().services
         try request.refuseParameters(except: "keyspace", "table", "directory", "no_verify")
         try request.refuseEmpty("keyspace", "table")

@@ -35,15 +35,14 @@ struct ManualRepair: Sendable {
     }
 
     /// Runs a repair that cannot be resumed.
-    func run(_ operation: Operation) async throws -> JSONValue {
+    func run(_ operation: Job) async throws -> JSONValue {
         let job: RepairJob = try await start(operation, after: nil)
         while try await poll(at: job, operation) {}
         return try await result(job.report, operation, advice: nil)
     }
 
     /// Runs the remainder of a cluster repair, and keeps its checkpoint up to date.
-    func run(_ operation: Operation, from first: RepairCheckpoint, in slot: ClusterRepairSlot) async throws -> JSONValue
-    {
+    func run(_ operation: Job, from first: RepairCheckpoint, in slot: ClusterRepairSlot) async throws -> JSONValue {
         var checkpoint: RepairCheckpoint = first
         checkpoint.rangeCount = try plan().targets.count
         try await slot.save(checkpoint, services)
@@ -82,12 +81,12 @@ struct ManualRepair: Sendable {
     }
 
     /// Waits until no ALTER KEYSPACE is moving the tables' data, and then starts the repair job.
-    private func start(_ operation: Operation, after progress: RepairProgress?) async throws -> RepairJob {
+    private func start(_ operation: Job, after progress: RepairProgress?) async throws -> RepairJob {
         while let metadata = services.metadata.current,
             let keyspace = keyspaces.first(where: { metadata.isChangingReplication(of: $0) })
         {
             try operation.checkCancellation()
-            operation.note("Waiting for the replication change of \(keyspace) to end; see nodetool ringchanges")
+            operation.note(wait: "Waiting for the replication change of \(keyspace) to end; see nodetool ringchanges")
             try await services.host.time.sleep(for: ManualRepair.pollInterval)
         }
         try await services.waitForNewRanges(of: keyspaces, operation)
@@ -108,15 +107,16 @@ struct ManualRepair: Sendable {
     }
 
     /// Reports the progress and sleeps briefly. Returns false once the job has finished.
-    private func poll(at job: RepairJob, _ operation: Operation) async throws -> Bool {
+    private func poll(at job: RepairJob, _ operation: Job) async throws -> Bool {
         let report: RepairReport = job.report
         guard report.state == .running else { return false }
         ManualRepair.note(report, operation)
+        if job.isPaused { operation.note(wait: "Repair is paused; 'nodetool resumerepair' resumes it") }
         try await services.host.time.sleep(for: ManualRepair.pollInterval)
         return true
     }
 
-    private func result(_ report: RepairReport, _ operation: Operation, advice: String?) async throws -> JSONValue {
+    private func result(_ report: RepairReport, _ operation: Job, advice: String?) async throws -> JSONValue {
         // Persist the hashes, so that they need not be recomputed after a restart.
         try await services.engine.saveHashes()
         ManualRepair.note(report, operation)
@@ -128,7 +128,7 @@ struct ManualRepair: Sendable {
         }
     }
 
-    private static func note(_ report: RepairReport, _ operation: Operation) {
+    private static func note(_ report: RepairReport, _ operation: Job) {
         operation.note(
             done: report.doneRangeCount + report.failedRangeCount, of: report.rangeCount, unit: "ranges")
         var text =

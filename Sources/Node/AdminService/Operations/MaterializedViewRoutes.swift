@@ -1,6 +1,7 @@
 import AdminProtocol
 import Cluster
 import DataModel
+import Environment
 import NodeCore
 import NodeRuntime
 import Views
@@ -44,7 +45,7 @@ struct MaterializedViewRoutes: Sendable {
         return .record(["built": .boolean(isBuilt), "nodes": .array(nodes)])
     }
 
-    private func check(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    private func check(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         try request.refuseParameters(except: "keyspace", "table")
         let (views, metadata): (NodeViews, ClusterMetadata) = try source.current()
         var chosen: [TableDefinition] = []

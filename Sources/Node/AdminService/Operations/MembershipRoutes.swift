@@ -6,6 +6,7 @@ import Environment
 import NodeCore
 import Primitives
 import RingChanges
+import Storage
 import Synchronization
 
 /// The routes that add, remove and move nodes, and report on those changes.
@@ -22,7 +23,6 @@ struct MembershipRoutes: Sendable {
 
     var routes: [AdminRoute] {
         departureRoutes + changeRoutes + recoveryRoutes + dataRoutes
-            + RebalanceRoutes(source: source, operations: operations, draining: draining).routes
     }
 
     private var departureRoutes: [AdminRoute] {
@@ -225,7 +225,7 @@ struct MembershipRoutes: Sendable {
     /// - Parameter begin: receives the ID for a new change, and returns the ID of the change to follow.
     private func change(
         _ name: String, _ begin: @escaping @Sendable (RingOperations, UUID) async throws -> UUID
-    ) throws(AdminFailure) -> Operation {
+    ) throws(AdminFailure) -> Job {
         let services: any MembershipServices = try source.current().services
         try draining.requireNotDraining()
         return operations.begin(name) { operation in
@@ -242,9 +242,7 @@ struct MembershipRoutes: Sendable {
             }
             let end: RingChangeOutcome = try await ring.end(of: id) { progress in
                 operation.note(done: Int(progress.share * 1_000), of: 1_000, unit: "thousandths")
-                if !progress.waitReason.isEmpty {
-                    operation.note(MembershipRoutes.withAddresses(progress.waitReason, services.metadata.current))
-                }
+                operation.note(wait: MembershipRoutes.withAddresses(progress.waitReason, services.metadata.current))
             }
             guard end == .done else { throw AdminFailure.unavailable("The \(name) was aborted.") }
             return .record(["change": .string(id.description)])
@@ -252,7 +250,7 @@ struct MembershipRoutes: Sendable {
     }
 
     /// Reinstates a node declared dead for a removal or replacement that never started. Returns nil for other requests.
-    private func revokeLoss(_ request: HTTPRequest) throws(AdminFailure) -> Operation? {
+    private func revokeLoss(_ request: HTTPRequest) throws(AdminFailure) -> Job? {
         let (services, metadata): (any MembershipServices, ClusterMetadata) = try source.current()
         // During other changes, its removal may still be waiting on another node.
         guard request.parameter("kind") == "remove", request.parameter("node") != nil, metadata.changes.isEmpty,
@@ -373,7 +371,7 @@ struct MembershipRoutes: Sendable {
 
     // MARK: Streams
 
-    private static func measure(_ operation: Operation, _ streams: NodeStreams) {
+    private static func measure(_ operation: Job, _ streams: NodeStreams) {
         operation.measure {
             let running: [StreamProgress] = streams.receiver.progress().filter { !$0.isDone }
             guard !running.isEmpty else { return nil }
@@ -405,7 +403,8 @@ protocol MembershipServices: Sendable {
     var gossip: GossipLoop { get }
     var ring: RingOperations { get }
     var streams: NodeStreams { get }
-    func waitForNewRanges(of keyspaces: [String], _ operation: Operation) async throws
+    var engine: StorageEngine { get }
+    func waitForNewRanges(of keyspaces: [String], _ operation: Job) async throws
 }
 
 extension Node.Services: MembershipServices {}

@@ -1,5 +1,6 @@
 import AdminProtocol
 import DataModel
+import Environment
 
 /// Lists and stops long-running operations.
 struct OperationRoutes: Sendable {

@@ -64,12 +64,12 @@ struct RepairRoutes: Sendable {
 
     // MARK: Starting
 
-    private func repair(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    private func repair(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         let repair: ManualRepair = try manualRepair(request, isClusterWide: false)
         return operations.begin("repair") { try await repair.run($0) }
     }
 
-    private func repairCluster(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    private func repairCluster(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         try request.refuseParameters(
             except: "keyspace", "table", "keyspaces", "tables", "kind", "parallelism", "primary", "start_token",
             "end_token", "datacenter", "host", "force", "jobs")
@@ -81,7 +81,7 @@ struct RepairRoutes: Sendable {
             from: RepairCheckpoint(startedAtSeconds: repair.services.host.time.wallSeconds, parameters: request.query))
     }
 
-    private func resume(_ request: HTTPRequest) async throws(AdminFailure) -> Operation {
+    private func resume(_ request: HTTPRequest) async throws(AdminFailure) -> Job {
         try request.refuseParameters(except: "wait")
         if let running = slot.running { return running }
         guard let checkpoint = try await slot.load(try source.current().services) else {
@@ -99,7 +99,7 @@ struct RepairRoutes: Sendable {
         }
     }
 
-    private func begin(_ repair: ManualRepair, from checkpoint: RepairCheckpoint) throws(AdminFailure) -> Operation {
+    private func begin(_ repair: ManualRepair, from checkpoint: RepairCheckpoint) throws(AdminFailure) -> Job {
         try slot.claim { operations.begin("repair") { try await repair.run($0, from: checkpoint, in: slot) } }
     }
 
@@ -207,13 +207,13 @@ struct RepairRoutes: Sendable {
         let running: [RepairReport] = try repairs().coordinator.reports().filter { $0.state == .running }
         let continuous: ContinuousRepair = try repairs().continuous
         let now: Int64 = services.host.time.wallSeconds
-        let ranges: [RangeStatus] = continuous.status().filter {
-            (keyspace == nil || $0.keyspace == keyspace) && (tables.isEmpty || tables.contains($0.table))
+        let ranges: [RangeStatus] = await continuous.status {
+            (keyspace == nil || $0.keyspace == keyspace) && (tables.isEmpty || tables.contains($0.name))
         }
         let clusterRepair: JSONValue = await slot.status(services)
         let counters: ContinuousRepair.Counters = continuous.counters
         return .record([
-            "enabled": .boolean(continuous.isEnabled),
+            "enabled": .boolean(continuous.isEnabled), "policy": RepairPolicyRoutes.json(metadata.repairPolicy),
             "window_seconds": .integer(Int(clamping: continuous.windowSeconds)),
             "ranges_verified": .integer(counters.rangesVerified), "ranges_failed": .integer(counters.rangesFailed),
             "rows_compared": .integer(counters.counts.rowsCompared),
@@ -238,11 +238,11 @@ struct RepairRoutes: Sendable {
     }
 
     /// The rows of `system_views.repair_status`.
-    func repairRows() throws(AdminFailure) -> [NodeStateTables.Row] {
+    func repairRows() async throws(AdminFailure) -> [NodeStateTables.Row] {
         let (services, metadata) = try source.current()
         let continuous: ContinuousRepair = try repairs().continuous
         let now: Int64 = services.host.time.wallSeconds
-        return continuous.status().map { range in
+        return await continuous.status().map { range in
             var row: NodeStateTables.Row = [
                 "keyspace_name": .text(range.keyspace), "table_name": .text(range.table),
                 "start_token": .text(range.range.start.description), "end_token": .text(range.range.end.description),
@@ -313,7 +313,7 @@ protocol RepairServices: Sendable {
     var engine: StorageEngine { get }
     var gossip: GossipLoop { get }
     var repair: NodeRepair { get }
-    func waitForNewRanges(of keyspaces: [String], _ operation: Operation) async throws
+    func waitForNewRanges(of keyspaces: [String], _ operation: Job) async throws
     func history(of options: RepairOptions) -> RepairHistory
 }
 

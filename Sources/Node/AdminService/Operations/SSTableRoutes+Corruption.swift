@@ -7,7 +7,7 @@ import Storage
 
 /// Corrupt SSTables: listing them, the status of background verification, and scrubbing.
 extension SSTableRoutes {
-    func scrub(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    func scrub(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         let services: any SSTableRouteServices = try source.current().services
         let (engine, healer): (StorageEngine, RangeHealer) = (services.engine, services.healer)
         try request.refuseParameters(except: "keyspace", "keyspaces", "table", "tables", "no_snapshot", "accept_loss")

@@ -50,7 +50,7 @@ struct SSTableRoutes: Sendable {
     private func eachTable(
         _ name: String, _ request: HTTPRequest, _ rewrite: Rewrite?,
         _ body: @escaping @Sendable (StorageEngine, TableDefinition) async throws -> Void
-    ) throws(AdminFailure) -> Operation {
+    ) throws(AdminFailure) -> Job {
         let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTables(request)
         return operations.begin(name) { operation in
@@ -68,7 +68,7 @@ struct SSTableRoutes: Sendable {
         }
     }
 
-    private func rebuildIndexes(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    private func rebuildIndexes(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         let engine: StorageEngine = try source.current().services.engine
         let names: [String] = request.parameters("index")
         let tables: [TableDefinition] = try source.chosenTables(request).filter { !$0.indexes.isEmpty }
@@ -86,7 +86,7 @@ struct SSTableRoutes: Sendable {
     }
 
     /// Makes an operation report the progress of its tables' compactions, and stop them when it is stopped.
-    static func follow(_ tables: [TableDefinition], of engine: StorageEngine, _ operation: Operation) {
+    static func follow(_ tables: [TableDefinition], of engine: StorageEngine, _ operation: Job) {
         let names: Set<String> = Set(tables.map { "\($0.keyspace).\($0.name)" })
         @Sendable func running() async -> [CompactionProgress] {
             ((try? await engine.compactions()) ?? []).filter { names.contains("\($0.keyspace).\($0.table)") }
@@ -101,7 +101,7 @@ struct SSTableRoutes: Sendable {
         }
     }
 
-    private func flush(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    private func flush(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         return operations.begin("flush") { operation in
@@ -116,7 +116,7 @@ struct SSTableRoutes: Sendable {
         }
     }
 
-    private func compact(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    private func compact(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         if request.flag("split") {
             throw .invalid("Split output is not supported: each shard compacts a table into one SSTable.")
         }
@@ -157,7 +157,7 @@ struct SSTableRoutes: Sendable {
         return Token(bounds[0])...Token(bounds[1])
     }
 
-    private func verify(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+    private func verify(_ request: HTTPRequest) throws(AdminFailure) -> Job {
         let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         return operations.begin("verify") { operation in
@@ -170,7 +170,7 @@ struct SSTableRoutes: Sendable {
     /// - Returns: the number of SSTables.
     /// - Throws: an error that lists the corrupt ones.
     private static func check(
-        _ tables: [TableDefinition], _ engine: StorageEngine, _ operation: Operation
+        _ tables: [TableDefinition], _ engine: StorageEngine, _ operation: Job
     ) async throws -> Int {
         var fileCount = 0
         var corruptions: [String] = []

@@ -58,7 +58,7 @@ struct SnapshotRoutes: Sendable {
         ])
     }
 
-    private func snapshot(_ request: HTTPRequest) async throws(AdminFailure) -> Operation {
+    private func snapshot(_ request: HTTPRequest) async throws(AdminFailure) -> Job {
         let engine: StorageEngine = try source.current().services.engine
         let tables: [TableDefinition] = try source.chosenVisibleTables(request)
         let name: String = request.parameter("tag") ?? String(time.wallMicroseconds / 1_000)
@@ -138,10 +138,7 @@ struct SnapshotRoutes: Sendable {
     func startSnapshotExpiry(_ host: Host) -> any BackgroundWork {
         host.background.run("remove old snapshots", on: host.loops[0]) { [self] in
             var hasWarned = false
-            while true {
-                do throws(CancellationError) {
-                    try await host.time.sleep(for: .seconds(60))
-                } catch { return }
+            while await host.time.tick(.seconds(60)) {
                 do {
                     try await removeExpiredSnapshots(host.time.wallMicroseconds / 1_000)
                     hasWarned = false

@@ -132,7 +132,7 @@ struct SwitchRoutes: Sendable {
 
     /// Disconnects from clients and peers and flushes everything, so that the next startup has nothing to replay. The
     /// process keeps serving its admin port until it is stopped.
-    private func drain() async throws(AdminFailure) -> Operation {
+    private func drain() async throws(AdminFailure) -> Job {
         await transportChanges.enter()
         defer { transportChanges.leave() }
         let services: any SwitchServices = try source.current().services

@@ -14,14 +14,14 @@ extension SystemViewRows {
         let (services, metadata) = try source.current()
         let now: Int64 = services.host.time.wallSeconds
         let repair: NodeRepair = services.repair
-        let ranges: [RangeStatus] = repair.current?.continuous.status() ?? []
         var rows: [NodeStateTables.Row] = []
         for table in StoredTables.all(in: metadata) {
             let (purge, replicated): (TombstonePurge, ReplicaRanges) = repair.purge(of: table)
             let isHeld: Bool = repair.watermarks.holds.isHeld(table.id, nowSeconds: now)
-            let tableRanges: [RangeStatus] = ranges.filter { $0.keyspace == table.keyspace && $0.table == table.name }
             let engine: StorageEngine = services.engine
             let files: [StoredTombstones] = try await withAdminFailure { try await engine.tombstones(of: table.id) }
+            if files.isEmpty { continue }
+            let tableRanges: [RangeStatus] = await repair.current?.continuous.status { $0.id == table.id } ?? []
             for file in files {
                 let isIncoming: Bool = isHeld || replicated.pending.intersects(file.tokens)
                 let retention = TombstoneRetention(file, purge, tableRanges, isIncoming: isIncoming, nowSeconds: now)

@@ -21,10 +21,11 @@ struct SystemViewRows: Sendable {
     private let hints: HintRoutes
     let cluster: ClusterStatus
     private let repairs: RepairRoutes
+    private let jobs: JobRoutes
 
     init(
         _ lifecycle: NodeLifecycle, time: any TimeSource, uptime: Uptime, logs: DeferredLog, statistics: NodeStatistics,
-        tableRoutes: TableRoutes, hints: HintRoutes, cluster: ClusterStatus, repairs: RepairRoutes
+        tableRoutes: TableRoutes, hints: HintRoutes, cluster: ClusterStatus, repairs: RepairRoutes, jobs: JobRoutes
     ) {
         self.source = ServiceSource(lifecycle) { $0 }
         self.time = time
@@ -35,6 +36,7 @@ struct SystemViewRows: Sendable {
         self.hints = hints
         self.cluster = cluster
         self.repairs = repairs
+        self.jobs = jobs
     }
 
     /// - Throws: if the rows are unavailable, as while the node is starting or stopping.
@@ -48,7 +50,8 @@ struct SystemViewRows: Sendable {
             case "disk_ledger": return try await DiskLedgerRows.rows(of: source.current().services.engine.ledger)
             case "cql_metrics": return SystemViewRows.statementRows(try await statistics.requests())
             case "batch_metrics": return SystemViewRows.batchRows(try await statistics.requests())
-            case "repair_status": return try repairs.repairRows()
+            case "repair_status": return try await repairs.repairRows()
+            case "jobs": return try await jobs.rows()
             case "range_states": return try rangeStateRows()
             case "top_partitions": return try await tableRoutes.topPartitionRows()
             case "tombstones": return try await tombstoneRows()

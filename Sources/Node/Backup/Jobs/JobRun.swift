@@ -48,7 +48,7 @@ final class JobRun: Sendable {
     func note(_ text: String) { state.withLock { $0.note = text } }
 
     /// Retries until the job has finished, or until the task is cancelled because the node stops or the term has ended.
-    func drive() async {
+    func drive(as shown: Job) async {
         var remainingDelays: ArraySlice<Int> = JobRun.retryDelaySeconds[...]
         while !Task.isCancelled {
             do {
@@ -65,7 +65,8 @@ final class JobRun: Sendable {
                     return await fail(failure)
                 }
                 note("waiting to retry: \(failure)")
-                do { try await context.host.time.sleep(for: .seconds(pause)) } catch { return }
+                shown.note(error: failure.description)
+                guard await context.host.time.tick(.seconds(pause)) else { return }
                 state.withLock { $0.attempt += 1 }
             }
         }
@@ -149,7 +150,7 @@ final class JobRun: Sendable {
         let time: any TimeSource = context.host.time
         var request: TaskRequest = first
         var lastResponseNanoseconds: UInt64 = time.monotonicNanoseconds
-        var pause: Duration = .milliseconds(20)
+        var backoff = Backoff(from: .milliseconds(20), to: .milliseconds(250))
         while context.liveness.isAlive(node) {
             let body: [UInt8] = request.bytes
             // A timeout resends the whole input, so allow enough time to send it at 2 Mbit/s.
@@ -167,8 +168,7 @@ final class JobRun: Sendable {
                     return TaskStatus(failure: .unavailable("It does not take its task: \(error)."))
                 }
             }
-            try await time.sleep(for: pause)
-            pause = min(pause * 2, .milliseconds(250))
+            try await backoff.sleep(time)
         }
         return TaskStatus(failure: .unavailable("It is down."))
     }

@@ -77,8 +77,10 @@ final class JobSupervisor: @unchecked Sendable {
         else { return }
         orphanedSinceNanoseconds[job.id] = nil
         let run: JobRun = JobRun(job, context)
-        let work: any BackgroundWork = context.host.background.run("drive a backup job", on: context.host.loops[0]) {
-            await run.drive()
+        let work: any BackgroundWork = context.host.startJob(job.request.kind.rawValue, of: job.id.description) {
+            shown in
+            shown.measure { (run.progress.doneByteCount, run.progress.totalByteCount) }
+            await run.drive(as: shown)
             self.runs.removeAll { $0.run === run }
         }
         runs.append((run, work))

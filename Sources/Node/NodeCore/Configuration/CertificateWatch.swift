@@ -25,9 +25,7 @@ struct CertificateWatch: Sendable {
                 for expiry in certificates.expiries {
                     report(logPolicy.checkExpiry(expiry, at: host.time.wallMicroseconds / 1_000_000), of: expiry)
                 }
-                do throws(CancellationError) {
-                    try await host.time.sleep(for: CertificateWatch.interval)
-                } catch { return }
+                guard await host.time.tick(CertificateWatch.interval) else { return }
                 for (expiry, change) in await certificates.reloadChanged() {
                     report(logPolicy.changed(change, of: expiry.port), of: expiry)
                 }

@@ -43,6 +43,8 @@ extension NodeConfiguration {
         options.maximumBytesPerTarget = self[.maxHintsSizePerHost]
         options.fileByteCount = self[.maxHintsFileSize]
         options.flushPeriod = self[.hintsFlushPeriod]
+        let longestWrite: Duration = max(self[.writeRequestTimeout], self[.counterWriteRequestTimeout])
+        options.quietPeriod = max(options.quietPeriod, longestWrite * 2)
         options.throttleBytesPerSecond = self[.hintedHandoffThrottle]
         return options
     }

@@ -54,8 +54,8 @@ package final class RangeHealer: Sendable {
     }
 
     private static let retryInterval: Duration = .seconds(5)
-    /// An attempt may stream a lot, so while the cluster is unchanged the backoff grows to this multiple of `retryInterval`.
-    private static let maximumBackoffFactor = 120
+    /// An attempt may stream a lot, so while the cluster is unchanged the backoff grows to this.
+    private static let longestBackoff: Duration = .seconds(600)
 
     private let services: Services
     private let state = Mutex(State())
@@ -69,8 +69,8 @@ package final class RangeHealer: Sendable {
     package func begin(_ file: QuarantinedSSTable) {
         state.withLock { state in
             guard state.tasks[file.path] == nil else { return }
-            state.tasks[file.path] = services.host.background.run("fix a file", on: services.host.loops[0]) { [self] in
-                await healWithRetries(file)
+            state.tasks[file.path] = services.host.startJob("self-healing", of: file.name) { [self] job in
+                await healWithRetries(file, job)
                 self.state.withLock { $0.tasks[file.path] = nil }
                 // The ranges may have become incomplete again just now.
                 if !Task.isCancelled, !isStopped, let again = current(file), again.generation == nil { begin(again) }
@@ -112,11 +112,11 @@ package final class RangeHealer: Sendable {
         }
     }
 
-    private func healWithRetries(_ file: QuarantinedSSTable) async {
-        var backoffFactor = 1
+    private func healWithRetries(_ file: QuarantinedSSTable, _ job: Job) async {
+        var backoff = Backoff(from: RangeHealer.retryInterval, to: RangeHealer.longestBackoff)
         defer { state.withLock { $0.loggedReasons[file.table] = nil } }
         while !Task.isCancelled {
-            let before: [NodeID: String] = await clusterSnapshot()
+            let (before, pause): ([NodeID: String], Duration) = (await clusterSnapshot(), backoff.next())
             do {
                 if case .pending = try await attempt(file, .background), current(file) != nil {
                     throw HealingPlan.Obstacle.onlyReplica
@@ -124,8 +124,9 @@ package final class RangeHealer: Sendable {
                 return
             } catch {
                 let reason: String = message(error)
+                job.note(error: reason)
                 // Nodes that start together first find each other down.
-                if file.kind == .lost || backoffFactor > 2,
+                if file.kind == .lost || pause > RangeHealer.retryInterval * 2,
                     reason != state.withLock({ $0.loggedReasons.updateValue(reason, forKey: file.table) }),
                     !Task.isCancelled
                 {
@@ -135,11 +136,10 @@ package final class RangeHealer: Sendable {
                         metadata: RangeHealer.metadata(file).merging(["reason": "\(reason)"]) { $1 })
                 }
             }
-            for _ in 0..<backoffFactor {
-                do { try await services.host.time.sleep(for: RangeHealer.retryInterval) } catch { return }
+            for _ in 0..<Int(pause / RangeHealer.retryInterval)
+            where await services.host.time.tick(RangeHealer.retryInterval) {
                 guard current(file) != nil, await clusterSnapshot() == before else { break }
             }
-            backoffFactor = min(backoffFactor * 2, RangeHealer.maximumBackoffFactor)
         }
     }
 

@@ -2,14 +2,16 @@ import Cluster
 import Coordination
 import Environment
 import Logging
+import Views
 
-/// Delivers the hints and batch log entries of a decommissioning node before it leaves.
+/// Delivers the hints and batch log entries of a decommissioning node before it leaves, and waits for its view checks.
 actor DecommissionDrain {
     private let local: NodeID
     private let metadata: MetadataLog
     private let hints: HintStore
     private let delivery: HintDelivery
     private let batches: BatchLog
+    private let views: NodeViews
     private let liveness: Liveness
     private let host: Host
     private let log: Logger
@@ -17,6 +19,7 @@ actor DecommissionDrain {
     private var isRefusing: Bool = false
     /// The smallest hint backlog seen so far in bytes, and the deadline for further progress.
     private var wait: (lowestByteCount: Int, endNanoseconds: UInt64) = (.max, 0)
+    private var checksEndNanoseconds: UInt64?
     private var deliveredCount = 0
     private var lowestBatchCount: Int = .max
     /// When the smallest backlog was reached, in Unix microseconds. Deliveries from files that existed then count as
@@ -30,13 +33,14 @@ actor DecommissionDrain {
 
     init(
         local: NodeID, metadata: MetadataLog, hints: HintStore, delivery: HintDelivery, batches: BatchLog,
-        liveness: Liveness, host: Host, log: Logger
+        views: NodeViews, liveness: Liveness, host: Host, log: Logger
     ) {
         self.local = local
         self.metadata = metadata
         self.hints = hints
         self.delivery = delivery
         self.batches = batches
+        self.views = views
         self.liveness = liveness
         self.host = host
         self.log = log
@@ -45,7 +49,7 @@ actor DecommissionDrain {
     /// Continues the drain, and returns what is still pending; nil if nothing is, or delivery has stalled.
     func drainBeforeLeaving() async -> String? {
         await batches.replay()
-        if !isLeaving { (wait, lowestBatchCount, isRefusing) = ((.max, 0), .max, false) }
+        if !isLeaving { (wait, lowestBatchCount, isRefusing, checksEndNanoseconds) = ((.max, 0), .max, false, nil) }
         isLeaving = true
         await delivery.leave(to: successor)
         if let waitReason = await remaining() { return waitReason }
@@ -63,8 +67,8 @@ actor DecommissionDrain {
         let backlog: [HintStore.Backlog] = await hints.backlog()
         let byteCount: Int = backlog.reduce(0) { $0 + $1.byteCount }
         let batchCount: Int? = batches.hasUnreadShards ? nil : batches.batchCount
-        if backlog.isEmpty, batchCount == 0 { return nil }
         let now: UInt64 = host.time.monotonicNanoseconds
+        if backlog.isEmpty, batchCount == 0 { return await remainingChecks(now) }
         if let batchCount, batchCount < lowestBatchCount {
             (lowestBatchCount, wait.endNanoseconds) = (batchCount, now &+ DecommissionDrain.stallTimeoutNanoseconds)
         }
@@ -87,6 +91,16 @@ actor DecommissionDrain {
                 "Leaving with undelivered writes: run nodetool repair on the other nodes",
                 metadata: ["reason": "\(backlogSummary)"])
         }
+        return nil
+    }
+
+    private func remainingChecks(_ now: UInt64) async -> String? {
+        let viewCount: Int = await views.unattendedViewCount()
+        if viewCount == 0 { return nil }
+        let end: UInt64 = checksEndNanoseconds ?? now &+ DecommissionDrain.stallTimeoutNanoseconds
+        checksEndNanoseconds = end
+        if now < end { return "rows of \(viewCount) views remain to be checked" }
+        if isRefusing { log.warning("Leaving with unchecked view rows: run nodetool checkviews on the other nodes") }
         return nil
     }
 

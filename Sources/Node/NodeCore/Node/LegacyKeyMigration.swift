@@ -40,9 +40,7 @@ struct LegacyKeyMigration {
                     hasFailed = true
                     delay = LegacyKeyMigration.retryDelay
                 }
-                do throws(CancellationError) {
-                    try await host.time.sleep(for: delay)
-                } catch { return }
+                guard await host.time.tick(delay) else { return }
             }
         }
     }

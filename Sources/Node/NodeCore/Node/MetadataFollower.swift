@@ -61,9 +61,6 @@ actor MetadataFollower {
     private var isBusy = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
 
-    private static let initialBackoff: Duration = .milliseconds(250)
-    private static let maximumBackoff: Duration = .seconds(30)
-
     init(_ local: LocalNode, at address: SocketAddress, _ messages: NodeMessages, _ host: Host, _ log: Logger) {
         self.local = local
         self.address = address
@@ -176,12 +173,8 @@ actor MetadataFollower {
 
     private func retryWithBackoff(_ services: Services) async {
         defer { isRetrying = false }
-        var backoff: Duration = MetadataFollower.initialBackoff
-        while true {
-            do throws(CancellationError) {
-                try await host.time.sleep(for: backoff)
-            } catch { return }
-            backoff = min(backoff * 2, MetadataFollower.maximumBackoff)
+        var backoff = Backoff(from: .milliseconds(250), to: .seconds(30))
+        while await host.time.tick(backoff.next()) {
             await enter()
             if let latest, applied.epoch < latest.epoch { await apply(latest) }
             let failure: (any Error)? = await services.schema.removeDroppedTables()

@@ -18,9 +18,9 @@ struct MetadataLagWatch: Sendable {
             while true {
                 let hasOthers: Bool = (metadata.current?.members.count ?? 0) > 1
                 lag.recordHeartbeat(expectsAnother: hasOthers)
-                do throws(CancellationError) {
-                    try await host.time.sleep(for: hasOthers ? MetadataLag.heartbeat : MetadataLagWatch.idleInterval)
-                } catch { return }
+                guard await host.time.tick(hasOthers ? MetadataLag.heartbeat : MetadataLagWatch.idleInterval) else {
+                    return
+                }
                 condition.note(.metadata, lag.staleness?.reason)
             }
         }

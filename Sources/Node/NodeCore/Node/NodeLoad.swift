@@ -23,9 +23,7 @@ package final class NodeLoad: Sendable {
                     // Cassandra tools expect this value to have a decimal point.
                     gossip.publish(.load, "\(byteCount).0")
                 }
-                do throws(CancellationError) {
-                    try await time.sleep(for: NodeLoad.interval)
-                } catch { return }
+                guard await time.tick(NodeLoad.interval) else { return }
             }
         }
     }

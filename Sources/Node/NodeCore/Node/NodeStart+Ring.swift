@@ -10,6 +10,7 @@ import Primitives
 import Query
 import RingChanges
 import Storage
+import Views
 
 /// Joining and leaving the ring.
 extension NodeStart {
@@ -19,12 +20,13 @@ extension NodeStart {
     /// Creates the component that runs ring changes and takes part in those of other nodes.
     func makeRing(
         _ local: LocalNode, _ membership: ClusterMembership, _ data: DataServices, _ streams: NodeStreams,
-        _ repair: NodeRepair
+        _ repair: NodeRepair, _ views: NodeViews
     ) -> RingOperations {
         let hints: HintStore = data.hints
         let leave = DecommissionDrain(
             local: NodeID(local.hostID), metadata: membership.metadata, hints: hints, delivery: data.delivery,
-            batches: data.coordination.batchLog, liveness: data.gossip.liveness, host: host, log: self.log)
+            batches: data.coordination.batchLog, views: views, liveness: data.gossip.liveness, host: host, log: self.log
+        )
         var services = RingOperations.Services(
             host: host, local: NodeID(local.hostID), log: membership.metadata, messenger: membership.messages.service,
             liveness: data.gossip.liveness, placementControl: data.coordination, receiver: streams, ranges: streams,

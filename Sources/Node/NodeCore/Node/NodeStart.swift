@@ -74,7 +74,7 @@ struct NodeStart {
         try await startFeeds(data.changes, schema)
         let views: NodeViews = try await startViews(data, schema)
         let streams: NodeStreams = makeStreams(local, membership, data, engine, repair)
-        let ring = makeRing(local, membership, data, streams, repair)
+        let ring = makeRing(local, membership, data, streams, repair, views)
         let authenticator = Authenticator(access, datacenter: local.dataCenter, on: host, logs.logger("access"))
         admin.attach(authenticator) { [lag = data.coordination.lag, host] in await lag.catchUp(of: host) }
         let transport: any ClientTransport = makeTransport(configuration, authenticator, host, logs)
@@ -373,7 +373,11 @@ struct NodeStart {
             }
         }
         shutdownSequence.add(.hints) { await hints.close() }
-        if hints.mayHaveLostHints { repair.hintsWereLost() }
+        switch hints.loss {
+        case .crash(let tables): repair.noteCrash(coordinated: tables)
+        case .unknown: repair.hintsWereLost()
+        case nil: break
+        }
         guard let paxos = PaxosTable(SystemTables.paxos) else {
             throw ConfigurationError("The schema of system.paxos is not the one that this release expects.")
         }

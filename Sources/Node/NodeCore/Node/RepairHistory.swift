@@ -34,6 +34,7 @@ package final class RepairHistory: Sendable {
         + "exception_message = ?, exception_stacktrace = ? WHERE parent_id = ?"
     /// After this many consecutive failures, no more per-range rows are written.
     private static let failureLimit = 3
+    private static let batchLimit: Int = 64
 
     private let group: ShardGroup
     private let metadata: MetadataLog
@@ -99,40 +100,52 @@ package final class RepairHistory: Sendable {
             RepairHistory.failure, common + [RepairHistory.text(message), RepairHistory.text(failures), id])
     }
 
-    package func note(_ range: RepairedRange) async {
+    package func note(_ ranges: [RepairedRange]) async {
         guard isRecorded else { return }
-        let target: RepairTarget = range.target
-        let name: String = target.range.description
-        let shouldWrite: Bool = state.withLock { state in
+        var rest: ArraySlice<RepairedRange> = ranges[...]
+        while let table = rest.first?.target.table.id {
+            // The rows of a table are in one partition.
+            let batch: [RepairedRange] = Array(
+                rest.prefix(RepairHistory.batchLimit).prefix { $0.target.table.id == table })
+            rest = rest.dropFirst(batch.count)
+            for range in batch { count(range) }
+            guard state.withLock({ $0.failureCount < RepairHistory.failureLimit }), let members = metadata.current
+            else { continue }
+            let inserts: String = String(repeating: RepairHistory.range + "; ", count: batch.count)
+            let isWritten: Bool = await write(
+                "BEGIN UNLOGGED BATCH \(inserts)APPLY BATCH", batch.flatMap { values(of: $0, members) })
+            state.withLock { $0.failureCount = isWritten ? 0 : $0.failureCount + 1 }
+        }
+    }
+
+    private func count(_ range: RepairedRange) {
+        let (name, table): (String, UUID) = (range.target.range.description, range.target.table.id)
+        state.withLock { state in
             if range.failure == nil {
-                state.repaired[name, default: []].insert(target.table.id)
+                state.repaired[name, default: []].insert(table)
             } else {
                 // It may have succeeded before the repair was resumed.
-                state.repaired[name]?.remove(target.table.id)
-                state.requested[name]?.insert(target.table.id)
+                state.repaired[name]?.remove(table)
+                state.requested[name]?.insert(table)
             }
-            return state.failureCount < RepairHistory.failureLimit
         }
-        guard shouldWrite, let members = metadata.current else { return }
+    }
+
+    private func values(of range: RepairedRange, _ members: ClusterMetadata) -> [TermValue] {
+        let target: RepairTarget = range.target
         let addresses: [SocketAddress] = target.replicas.compactMap { members.member($0)?.internode }
         let localAddress: SocketAddress = members.member(local)?.internode ?? .loopback(port: 0)
-        let isWritten: Bool = await write(
-            RepairHistory.range,
-            [
-                RepairHistory.text(target.table.keyspace), RepairHistory.text(target.table.name),
-                .bytes(makeID(range.endedAtMicroseconds).bytes), .bytes(range.job.bytes),
-                RepairHistory.text(target.range.start.description), RepairHistory.text(target.range.end.description),
-                .bytes(localAddress.host), RepairHistory.int(Int32(localAddress.port)),
-                .bytes(CollectionValue.set(addresses.map(\.host), of: .inet)),
-                RepairHistory.texts(Set(addresses.map(\.description))),
-                RepairHistory.text(range.failure == nil ? "SUCCESS" : "FAILED"),
-                RepairHistory.time(range.startedAtMicroseconds), RepairHistory.time(range.endedAtMicroseconds),
-                range.failure.map { failure in
-                    RepairHistory.text(
-                        failure.message { NodeRepair.name(of: $0, in: members) })
-                } ?? .unset,
-            ])
-        state.withLock { $0.failureCount = isWritten ? 0 : $0.failureCount + 1 }
+        return [
+            RepairHistory.text(target.table.keyspace), RepairHistory.text(target.table.name),
+            .bytes(makeID(range.endedAtMicroseconds).bytes), .bytes(range.job.bytes),
+            RepairHistory.text(target.range.start.description), RepairHistory.text(target.range.end.description),
+            .bytes(localAddress.host), RepairHistory.int(Int32(localAddress.port)),
+            .bytes(CollectionValue.set(addresses.map(\.host), of: .inet)),
+            RepairHistory.texts(Set(addresses.map(\.description))),
+            RepairHistory.text(range.failure == nil ? "SUCCESS" : "FAILED"),
+            RepairHistory.time(range.startedAtMicroseconds), RepairHistory.time(range.endedAtMicroseconds),
+            range.failure.map { RepairHistory.text($0.message { NodeRepair.name(of: $0, in: members) }) } ?? .unset,
+        ]
     }
 
     private func makeID(_ microseconds: Int64) -> UUID {

@@ -16,30 +16,24 @@ struct SeedWatch: Sendable {
     /// Called when the node must restart in order to join its seeds' cluster.
     let requestRestart: (@Sendable () -> Void)?
 
-    private static let pollInterval: Duration = .seconds(2)
-    private static let maximumBackoff: Duration = .seconds(30)
-
     func begin() -> any BackgroundWork {
         host.background.run("watch seeds", on: host.loops[0]) { await run() }
     }
 
     private func run() async {
-        var delay: Duration = SeedWatch.pollInterval
+        var backoff = Backoff(from: .seconds(2), to: .seconds(30))
         var reported: Set<UUID> = []
         var refused: Set<SocketAddress> = []
         // Normally a seed is asked only until it responds, because the response carries the full cluster metadata.
         var answered: Set<SocketAddress> = []
         var haveAllAnswered = false
-        while true {
-            do throws(CancellationError) {
-                try await host.time.sleep(for: delay)
-            } catch { return }
+        while await host.time.tick(backoff.next()) {
             guard let current = metadata.current else { continue }
             let hasQuorum: Bool = current.voters.count { liveness.isAlive($0) } >= current.majority
             noteMajority(hasQuorum, current)
             let isIsolated: Bool = !hasQuorum || !seesMajority(of: current)
             guard current.isUnused || isIsolated || !haveAllAnswered else {
-                delay = SeedWatch.pollInterval
+                backoff.reset()
                 continue
             }
             let known: SeedAddresses = await seeds.resolve()
@@ -69,7 +63,7 @@ struct SeedWatch: Sendable {
                     ])
             }
             // No backoff while peers are missing: a node with a new address must be found within seconds.
-            delay = isIsolated && !current.isUnused ? SeedWatch.pollInterval : min(delay * 2, SeedWatch.maximumBackoff)
+            if isIsolated, !current.isUnused { backoff.reset() }
         }
     }
 

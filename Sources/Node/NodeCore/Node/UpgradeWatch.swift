@@ -24,10 +24,7 @@ struct UpgradeWatch {
     /// jumps ahead must not cut the rollback window short.
     private func run() async {
         var seen: (due: Int64, at: UInt64)?
-        while true {
-            do throws(CancellationError) {
-                try await services.host.time.sleep(for: UpgradeWatch.period)
-            } catch { return }
+        while await services.host.time.tick(UpgradeWatch.period) {
             guard let current = services.metadata.current, current.formats < services.configuration.formats else {
                 continue
             }

@@ -34,9 +34,34 @@ package final class NodeRepair: Sendable {
         var handovers: Handovers
         var topology: Topology
         var tables: [RepairTable]
-        /// The replica ranges of each keyspace.
-        var ranges: [String: ReplicaRanges]
-        var scopes: [String: WatermarkScope]
+        var tableIndexes: [UUID: Int]
+        var keyspaces: [String: KeyspaceState]
+
+        func table(_ id: UUID) -> RepairTable? { tableIndexes[id].map { tables[$0] } }
+    }
+
+    /// What follows from one placement. It takes a visit of the whole ring, so keyspaces and epochs share it.
+    private final class PlacementState: Sendable {
+        let placement: Placement
+        let isStreaming: Bool
+        let isReplicated: Bool
+        let ranges: ReplicaRanges
+        let scope: WatermarkScope
+        /// The tokens that this node does not replicate.
+        let foreign: TokenRanges
+
+        init(_ placement: Placement, local: NodeID, isStreaming: Bool) {
+            (self.placement, self.isStreaming) = (placement, isStreaming)
+            self.isReplicated = placement.distinctSets.contains { $0.count > 1 }
+            self.ranges = ReplicaRanges(of: local, in: placement)
+            self.scope = WatermarkScope(placement, local: local, isStreaming: isStreaming)
+            self.foreign = scope.voided(since: nil)
+        }
+    }
+
+    private struct KeyspaceState {
+        let placed: PlacementState
+        let ranges: ReplicaRanges
     }
 
     private init(
@@ -63,11 +88,26 @@ package final class NodeRepair: Sendable {
         }.value()
     }
 
-    /// Called if the previous run may have ended with unwritten hints. Their ranges are unknown, so all ranges are
-    /// verified ahead of other repairs that are due.
+    /// Called if hints of any range may have been lost. All ranges are verified ahead of other repairs that are due.
     package func hintsWereLost() {
         missed.noteUnknownLoss()
-        missed.spread(over: currentState?.tables.map(\.id) ?? [])
+        missed.spread(over: tables().map(\.id))
+    }
+
+    /// Called after an unclean shutdown. The node may have lost its own last writes, and those that it was sending.
+    ///
+    /// - Parameter coordinated: the tables that may have had writes or hints for other replicas in flight.
+    package func noteCrash(coordinated: Set<UUID>) {
+        guard let known = currentState else { return }
+        let logs: Set<[String]> = Set(
+            known.tables.filter { coordinated.contains($0.id) }.map {
+                [$0.keyspace, $0.name + TableDefinition.changeLogSuffix]
+            })
+        for table in known.tables {
+            let ranges: ReplicaRanges = known.keyspaces[table.keyspace]?.ranges ?? .everywhere
+            let wasWritten: Bool = coordinated.contains(table.id) || logs.contains([table.keyspace, table.name])
+            missed.noteCrash(table.id, in: wasWritten ? .all : ranges.shared.union(ranges.pending))
+        }
     }
 
     // MARK: The schema
@@ -78,41 +118,67 @@ package final class NodeRepair: Sendable {
         guard let current = metadata.current else { return nil }
         return known.withLock { known in
             if let known, known.epoch >= current.epoch { return known }
-            let topology = Topology(current, local: local)
-            var tables: [RepairTable] = []
-            var ranges: [String: ReplicaRanges] = [:]
-            var scopes: [String: WatermarkScope] = [:]
-            var unstreamed: [UUID: TokenRanges] = [:]
-            let isStreaming: Bool = !current.changes.contains { $0.mode != .strict }
-            for keyspace in current.schema.sortedKeyspaces {
-                // A keyspace without a valid placement is never repaired.
-                let placement: Placement? = try? topology.placement(
-                    forKeyspace: keyspace.name, replication: keyspace.replication)
-                let isReplicated: Bool = placement?.distinctSets.contains { $0.count > 1 } ?? false
-                ranges[keyspace.name] = placement.map { ReplicaRanges(of: local, in: $0) }
-                ranges[keyspace.name]?.expectOlderRows(in: current.handovers, of: keyspace.name)
-                scopes[keyspace.name] = placement.map { WatermarkScope($0, local: local, isStreaming: isStreaming) }
-                let voided: TokenRanges = scopes[keyspace.name]?.voided(since: known?.scopes[keyspace.name]) ?? .all
-                let foreign: TokenRanges = scopes[keyspace.name]?.voided(since: nil) ?? .all
-                let kept: TokenRanges = current.handovers.unstreamed(of: keyspace.name)
-                let bypassed: TokenRanges = placement.map { tokensMoving(without: current.lostNodes, in: $0) } ?? .none
-                for table in keyspace.sortedTables {
-                    for tokens in bypassed.runs { missed.note(table.id, tokens: tokens) }
-                    if !kept.isEmpty { unstreamed[table.id] = kept }
-                    watermarks.setForeign(table.id, foreign)
-                    watermarks.forget(table.id, voided)
-                    tables.append(NodeRepair.table(table, keyspace.replication, isReplicated: isReplicated))
-                }
-            }
-            let isUnchanged: Bool =
-                known?.placementEpoch == current.placementEpoch && known?.handovers == current.handovers
-            watermarks.setProvisional(unstreamed, mayHaveReturned: !isUnchanged)
-            let result: EpochState = EpochState(
-                epoch: current.epoch, placementEpoch: current.placementEpoch, handovers: current.handovers,
-                topology: topology, tables: tables, ranges: ranges, scopes: scopes)
-            known = result
-            return result
+            let state: EpochState = state(of: current, after: known)
+            followWatermarks(from: known, to: state, current)
+            known = state
+            return state
         }
+    }
+
+    private func state(of current: ClusterMetadata, after known: EpochState?) -> EpochState {
+        var state = EpochState(
+            epoch: current.epoch, placementEpoch: current.placementEpoch, handovers: current.handovers,
+            topology: Topology(current, local: local), tables: [], tableIndexes: [:], keyspaces: [:])
+        let isStreaming: Bool = !current.changes.contains { $0.mode != .strict }
+        var placements: [ObjectIdentifier: PlacementState] = [:]
+        for placed in known?.keyspaces.values.map(\.placed) ?? [] where placed.isStreaming == isStreaming {
+            placements[ObjectIdentifier(placed.placement)] = placed
+        }
+        for keyspace in current.schema.sortedKeyspaces {
+            // A keyspace without a valid placement is never repaired.
+            if let placement = try? state.topology.sharedPlacement(of: keyspace.name, replication: keyspace.replication)
+            {
+                let placed: PlacementState =
+                    placements[ObjectIdentifier(placement)]
+                    ?? PlacementState(placement, local: local, isStreaming: isStreaming)
+                placements[ObjectIdentifier(placement)] = placed
+                var ranges: ReplicaRanges = placed.ranges
+                ranges.expectOlderRows(in: current.handovers, of: keyspace.name)
+                state.keyspaces[keyspace.name] = KeyspaceState(placed: placed, ranges: ranges)
+            }
+            let isReplicated: Bool = state.keyspaces[keyspace.name]?.placed.isReplicated ?? false
+            for table in keyspace.sortedTables {
+                state.tableIndexes[table.id] = state.tables.count
+                state.tables.append(NodeRepair.table(table, keyspace.replication, isReplicated: isReplicated))
+            }
+        }
+        return state
+    }
+
+    private func followWatermarks(from known: EpochState?, to state: EpochState, _ current: ClusterMetadata) {
+        var unstreamed: [UUID: TokenRanges] = [:]
+        var changes: [[ObjectIdentifier?]: (voided: TokenRanges, bypassed: TokenRanges)] = [:]
+        for keyspace in current.schema.sortedKeyspaces {
+            let old: PlacementState? = known?.keyspaces[keyspace.name]?.placed
+            let new: PlacementState? = state.keyspaces[keyspace.name]?.placed
+            let key: [ObjectIdentifier?] = [old, new].map { $0.map(ObjectIdentifier.init) }
+            let (voided, bypassed): (TokenRanges, TokenRanges) =
+                changes[key] ?? (
+                    old === new && new != nil ? .none : new?.scope.voided(since: old?.scope) ?? .all,
+                    new.map { tokensMoving(without: current.lostNodes, in: $0.placement) } ?? .none
+                )
+            changes[key] = (voided, bypassed)
+            let kept: TokenRanges = current.handovers.unstreamed(of: keyspace.name)
+            for table in keyspace.sortedTables {
+                for tokens in bypassed.runs { missed.note(table.id, tokens: tokens) }
+                if !kept.isEmpty { unstreamed[table.id] = kept }
+                if voided.isEmpty, old === new, known?.table(table.id)?.keyspace == keyspace.name { continue }
+                watermarks.setForeign(table.id, new?.foreign ?? .all)
+                watermarks.forget(table.id, voided)
+            }
+        }
+        let isUnchanged: Bool = known?.placementEpoch == current.placementEpoch && known?.handovers == current.handovers
+        watermarks.setProvisional(unstreamed, mayHaveReturned: !isUnchanged)
     }
 
     /// Returns this node's tokens that change replicas without waiting for a lost replica. If that replica returns, it
@@ -151,48 +217,32 @@ package final class NodeRepair: Sendable {
     package func logLoss(of id: UUID) -> LogLoss {
         if id == SystemTables.paxos.id { return .healable }
         if SystemTables.isNodeLocal(id) { return .tolerable }
-        guard let known = currentState, let table = known.tables.first(where: { $0.id == id }) else { return .final }
-        do throws(ReplicationError) {
-            let placement: Placement = try known.topology.placement(
-                forKeyspace: table.keyspace, replication: table.replication)
-            // A ring change can leave the node as the only replica of some ranges. The rest must not appear complete.
-            let owned: [ReplicaSet] = placement.distinctSets.filter { $0.containsNatural(local) }
-            let isAlone: Bool = !owned.isEmpty && owned.allSatisfy { $0.natural.count == 1 && !$0.omitsDead }
-            return isAlone ? .final : .healable
-        } catch {
-            return .final
-        }
+        guard let placement = placement(of: id) else { return .final }
+        // A ring change can leave the node as the only replica of some ranges. The rest must not appear complete.
+        let owned: [ReplicaSet] = placement.distinctSets.filter { $0.containsNatural(local) }
+        let isAlone: Bool = !owned.isEmpty && owned.allSatisfy { $0.natural.count == 1 && !$0.omitsDead }
+        return isAlone ? .final : .healable
     }
 
     /// Returns the replicas of a token range; nil if they differ within the range or are about to change.
     private func owners(of table: UUID, _ tokens: ClosedRange<Token>) -> Set<NodeID>? {
-        guard let placement = placement(of: table) else { return nil }
-        guard tokens.lowerBound == tokens.upperBound else { return RepairPlan.owners(of: tokens, in: placement) }
-        // Called for each repaired partition, so it must not scan the ring.
-        let set: ReplicaSet = placement.replicas(of: tokens.lowerBound)
-        return set.isSettled ? Set(set.natural) : nil
+        placement(of: table).flatMap { RepairPlan.owners(of: tokens, in: $0) }
     }
 
     private func isReplica(of table: UUID, _ tokens: ClosedRange<Token>) -> Bool {
         // Storage itself rejects an unknown table.
-        guard let placement = placement(of: table) else { return true }
-        if tokens.lowerBound == tokens.upperBound {
-            return placement.replicas(of: tokens.lowerBound).position(of: local) != nil
-        }
-        return placement.scanRanges.allSatisfy {
-            $0.range.tokens?.overlaps(tokens) != true || $0.replicas.position(of: local) != nil
-        }
+        placement(of: table)?.replicas(in: tokens).allSatisfy { $0.position(of: local) != nil } ?? true
     }
 
     private func placement(of table: UUID) -> Placement? {
-        guard let known = currentState, let table = known.tables.first(where: { $0.id == table }) else { return nil }
-        return try? known.topology.placement(forKeyspace: table.keyspace, replication: table.replication)
+        guard let known = currentState, let table = known.table(table) else { return nil }
+        return known.keyspaces[table.keyspace]?.placed.placement
     }
 
     /// When the tombstones of a table may be purged, and in which ranges that depends on other replicas.
     package func purge(of definition: TableDefinition) -> (rule: TombstonePurge, ranges: ReplicaRanges) {
-        if let known = currentState, let table = known.tables.first(where: { $0.id == definition.id }) {
-            return (table.purge, known.ranges[table.keyspace] ?? .everywhere)
+        if let known = currentState, let table = known.table(definition.id) {
+            return (table.purge, known.keyspaces[table.keyspace]?.ranges ?? .everywhere)
         }
         // A node-local table.
         let grace = Int64(definition.options.gcGraceSeconds)
@@ -221,9 +271,13 @@ package final class NodeRepair: Sendable {
         RepairReplica(
             node: coordination.replica, engine: engine, watermarks: watermarks, missed: missed, host: host,
             purgedBefore: { [self] id in
-                tables().first { $0.id == id }?.purge.purgedBefore(nowSeconds: time.wallSeconds) ?? .min
+                currentState?.table(id)?.purge.purgedBefore(nowSeconds: time.wallSeconds) ?? .min
             }, isReplica: { [self] in isReplica(of: $0, $1) }, owners: { [self] in owners(of: $0, $1) }
         ).register(on: messages)
+        messages.handle(.repairMissed) { [self] incoming in
+            guard let continuous = current?.continuous else { throw ContinuousRepair.notRunning }
+            return try await continuous.receiveMissed(incoming.body)
+        }
     }
 
     /// Starts the repair coordinator and continuous repair, once all components exist.
@@ -235,17 +289,18 @@ package final class NodeRepair: Sendable {
             RepairCoordinator.Services(
                 host: host, local: local, messenger: messages, liveness: liveness, missed: missed,
                 name: { NodeRepair.name(of: $0, in: metadata.current) },
+                isPaused: { metadata.current?.repairPolicy.isPaused ?? false },
                 didVerify: { table, tokens, cut in
                     guard let current = metadata.current,
                         let definition = current.schema.table(table.keyspace, table.name)
                     else { return }
                     NodeChanges.announceRepair(of: definition, tokens, cutSeconds: cut, to: current, messages)
                 }))
-        let continuous = ContinuousRepair(
-            ContinuousRepair.Services(
-                host: host, local: local, messenger: messages, liveness: liveness, watermarks: watermarks,
-                missed: missed, tables: { [weak self] in self?.tables() ?? [] },
-                topology: { [weak self] in self?.topology() }), options)
+        var services = ContinuousRepair.Services(
+            host: host, local: local, messenger: messages, liveness: liveness, watermarks: watermarks, missed: missed,
+            tables: { [weak self] in self?.tables() ?? [] }, topology: { [weak self] in self?.topology() })
+        services.policy = { metadata.current?.repairPolicy ?? RepairPolicy() }
+        let continuous = ContinuousRepair(services, options)
         running.withLock { $0 = Running(coordinator: coordinator, continuous: continuous) }
         continuous.start()
     }

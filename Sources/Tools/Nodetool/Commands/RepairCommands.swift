@@ -4,7 +4,7 @@ import Synchronization
 
 /// Commands that repair replicas and show their repair status.
 enum RepairCommands {
-    static let all: [NodetoolCommand] = [repair, repairAdmin]
+    static let all: [NodetoolCommand] = [repair, repairAdmin] + policy
 
     private static let repair = NodetoolCommand(
         "repair", "Run anti-entropy repair: compare replicas and stream the differences",
@@ -28,7 +28,7 @@ enum RepairCommands {
             .init(["-seq", "--sequential"], "One replica at a time."),
             .init(["-dcpar", "--dc-parallel"], "One replica per datacenter at a time."),
             .init(["-j", "--job-threads"], value: "N", "Number of ranges to repair concurrently, 1 to 4."),
-            .init(["--status"], "Show the repair status of the node's ranges."),
+            .init(["--status"], "Show the repair status of the node's ranges, or with --cluster of each table."),
             .init(["--details"], "With --status, --preview or --validate: list all tables and ranges."),
             .init(["--on"], "Enable continuous repair until the node restarts."),
             .init(["--off"], "Disable continuous repair."),
@@ -49,6 +49,10 @@ enum RepairCommands {
         if call.has("--on") || call.has("--off") {
             try await call.post("/repair/continuous", .given(["enabled": call.has("--off") ? "false" : "true"]))
             return .done
+        }
+        if call.has("--status"), call.has("--cluster") {
+            let json: JSONValue = try await call.get("/repair/tables", .tables(call.operands))
+            return NodetoolOutput(json, RepairStatusText.clusterText(json))
         }
         if call.has("--status") {
             let json: JSONValue = try await call.get("/repair/status", .tables(call.operands))
@@ -82,12 +86,14 @@ enum RepairCommands {
             throw .invalid("--resume uses the keyspace, tables and options of the unfinished repair: omit \(other).")
         }
         let nodeOption: String? = ["--status", "--on", "--off"].first { call.has($0) }
-        if call.has("--cluster"), let nodeOption {
-            throw .invalid("\(nodeOption) applies to one node and cannot be combined with --cluster.")
+        if call.has("--cluster"), let nodeOption, nodeOption != "--status" {
+            throw .invalid(
+                "\(nodeOption) applies to one node and cannot be combined with --cluster. See 'nodetool pauserepair'.")
         }
         if let nodeOption {
             let allowed: [String] =
-                [nodeOption, "--no-progress"] + (nodeOption == "--status" ? ["--details"] + call.operands : [])
+                [nodeOption, "--no-progress"]
+                + (nodeOption == "--status" ? [call.has("--cluster") ? "--cluster" : "--details"] + call.operands : [])
             if let other = given.first(where: { !allowed.contains($0) }) {
                 let scope: String = call.operands.contains(other) ? " It applies to all keyspaces." : ""
                 throw .invalid("\(nodeOption) cannot be combined with \(other).\(scope)")
@@ -198,6 +204,24 @@ enum RepairCommands {
     private static func commaSeparated(_ values: [String]) -> [String] {
         values.flatMap { $0.split(separator: ",").map(String.init) }
     }
+
+    private static let policy: [NodetoolCommand] = [
+        SwitchCommands.postCommand(
+            "pauserepair", "Pause continuous repair and cluster repairs on all nodes", "/repair/pause"),
+        SwitchCommands.postCommand("resumerepair", "Resume the repairs that pauserepair has paused", "/repair/unpause"),
+        SwitchCommands.statusCommand(
+            "getrepairhours", "Print the hours that continuous repair prefers", "/repair/policy"
+        ) {
+            $0["hours"] == .null ? "any" : $0["hours"].plainText + " UTC"
+        },
+        NodetoolCommand(
+            "setrepairhours", "Set the hours, in UTC, that continuous repair prefers on all nodes",
+            operands: "HH:MM-HH:MM | any", 1...1
+        ) { (call) throws(AdminClientError) in
+            try await call.post("/repair/hours", .given(["hours": call.operands[0]]))
+            return .done
+        },
+    ]
 
     private static let repairAdmin = NodetoolCommand(
         "repair_admin", "List, cancel or summarize the repairs coordinated by this node",

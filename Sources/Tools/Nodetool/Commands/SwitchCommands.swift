@@ -5,7 +5,7 @@ import DataModel
 enum SwitchCommands {
     static let all: [NodetoolCommand] = clients + gossip + hints + compaction + backup + certificates
 
-    private static func postCommand(
+    static func postCommand(
         _ name: String, _ summary: String, _ path: String
     ) -> NodetoolCommand {
         NodetoolCommand(name, summary) { (call) throws(AdminClientError) in
@@ -15,7 +15,7 @@ enum SwitchCommands {
     }
 
     /// Creates a command that prints a one-line status.
-    private static func statusCommand(
+    static func statusCommand(
         _ name: String, _ summary: String, _ path: String, _ describe: @escaping @Sendable (JSONValue) -> String
     ) -> NodetoolCommand {
         NodetoolCommand(name, summary) { (call) throws(AdminClientError) in

@@ -85,7 +85,8 @@ package struct NodetoolCommand: Sendable, Equatable {
     package static let all: [NodetoolCommand] =
         (RingCommands.all + SSTableCommands.all + SnapshotCommands.all + StatisticsCommands.all + SettingCommands.all
         + CIDRGroupCommands.all + SwitchCommands.all + AuditCommands.all + RepairCommands.all + MembershipCommands.all
-        + BackupCommands.all + GuardrailCommands.all + ViewCommands.all + EncryptionCommands.all + DoctorCommands.all)
+        + BackupCommands.all + GuardrailCommands.all + ViewCommands.all + EncryptionCommands.all + DoctorCommands.all
+        + JobCommands.all)
         .sorted {
             $0.name < $1.name
         }

@@ -14,11 +14,38 @@ enum RepairStatusText {
         let ranges: [JSONValue] = json["ranges"].elements
         var text: String = verdict(ranges, window: duration(json["window_seconds"]))
         if !json["enabled"].isTrue { text += "Ranges are not verified continuously.\n" }
+        text += policy(json["policy"])
         if !isDetailed { text += clusterRepair(json["cluster_repair"]) + running(json["running_repairs"].elements) }
         text += isDetailed ? rangeTable(ranges) : overview(ranges) + waits(ranges)
         text += stateTotals(ranges.map { $0["state"].plainText })
         let failure: JSONValue = json["last_failure"]
         return failure == .null ? text : text + "Last failure: \(failure.plainText)\n"
+    }
+
+    /// A line for each table of the cluster.
+    static func clusterText(_ json: JSONValue) -> String {
+        let tables: [JSONValue] = json["tables"].elements
+        var table: TextTable = TextTable(separator: " ")
+        table.add(cells: ["table", "ranges"] + states + ["all verified", "waiting for"])
+        for row in tables {
+            let nodes: [String] = row["waits_for"].elements.map(\.plainText)
+            table.add(
+                cells: [RepairText.tableName(row)] + (["ranges"] + states).map { row[$0].plainText }
+                    + [
+                        age(row["verified_seconds_ago"]),
+                        nodes.isEmpty ? "" : RepairText.names(nodes, limit: nodeLimit),
+                    ])
+        }
+        let disabled: [String] = json["disabled_on"].elements.map(\.plainText)
+        return policy(json["policy"])
+            + (disabled.isEmpty ? "" : "Continuous repair is off on \(RepairText.names(disabled, limit: nodeLimit)).\n")
+            + (tables.isEmpty ? "No ranges: no such table has several replicas.\n" : table.text())
+            + JobCommands.missing(json)
+    }
+
+    private static func policy(_ json: JSONValue) -> String {
+        if json["paused"].isTrue { return "Repair is paused on all nodes; 'nodetool resumerepair' resumes it.\n" }
+        return json["hours"] == .null ? "" : "Continuous repair prefers the hours \(json["hours"].plainText) UTC.\n"
     }
 
     private static func verdict(_ ranges: [JSONValue], window: String) -> String {

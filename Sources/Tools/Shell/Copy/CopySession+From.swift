@@ -77,7 +77,7 @@ private struct CopyRowWriter: Sendable {
 
     /// Retries transient failures. Returns the error of the last attempt, or nil on success.
     private func error(writing rows: [CopyRow], _ attempt: () async throws -> Void) async -> (any Error)? {
-        var count = 1
+        var (count, delays): (Int, Backoff) = (1, Backoff(from: .milliseconds(100), to: .milliseconds(3_200)))
         while true {
             do {
                 try await backoff.run(until: { stop.isRequested }, attempt)
@@ -85,8 +85,7 @@ private struct CopyRowWriter: Sendable {
             } catch {
                 guard count < attemptLimit, !stop.isRequested, isRetryable(error) else { return error }
                 if mayDuplicateElements(of: rows, after: error) { return error }
-                let delay: Duration = .milliseconds(50 << min(count, 6))
-                guard (try? await time.sleep(for: delay)) != nil else { return error }
+                guard await time.tick(delays.next()) else { return error }
                 count += 1
             }
         }

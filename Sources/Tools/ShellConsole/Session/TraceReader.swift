@@ -22,15 +22,12 @@ struct TraceReader {
 
     /// Polls a session until it has a duration or the wait times out.
     func awaitTrace(_ identifier: UUID, isPartial: Bool) async throws -> Trace? {
-        let start: UInt64 = time.monotonicNanoseconds
-        var pause: Duration = .milliseconds(3)
+        let deadline = Deadline(waitLimit, time)
+        var backoff = Backoff(from: .milliseconds(3), to: .milliseconds(500))
         while true {
             let found: Trace? = try await readTrace(identifier)
-            if found?.microseconds != nil || isPartial { return found }
-            let elapsed = Duration.nanoseconds(Int64(clamping: time.monotonicNanoseconds &- start))
-            if elapsed >= waitLimit { return found }
-            try await time.sleep(for: pause)
-            pause = min(pause * 2, .milliseconds(500))
+            if found?.microseconds != nil || isPartial || deadline.hasPassed(time) { return found }
+            try await backoff.sleep(time)
         }
     }
 

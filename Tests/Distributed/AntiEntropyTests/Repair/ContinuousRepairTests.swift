@@ -17,34 +17,52 @@ import Testing
         table: CoordinatedNode.repairTable(ReplicaWorld.table), range: .wholeRing, replicas: [], shares: [],
         isComplete: true, datacenters: [])
 
-    private static func candidate(
-        _ verified: Int64, missed: Bool = false, possible: Bool = true, notBefore: Int64 = .min
-    ) -> RepairSchedule.Candidate {
+    private static func candidate(_ verified: Int64, possible: Bool = true, notBefore: Int64 = .min)
+        -> RepairSchedule.Candidate
+    {
         RepairSchedule.Candidate(
-            target: target, verifiedAtSeconds: verified, isMissed: missed, isPossible: possible,
-            notBeforeSeconds: notBefore)
+            target: target, verifiedAtSeconds: verified, isPossible: possible, notBeforeSeconds: notBefore)
     }
 
     // MARK: Choosing
 
-    @Test func whatWasVerifiedLongestAgoComesFirstAndMissedRangesBeforeIt() {
-        let schedule = RepairSchedule(windowSeconds: 100)
-        func next(_ candidates: [RepairSchedule.Candidate], isPaced: Bool = true) -> Int? {
-            schedule.next(candidates, nowSeconds: 1_000, isPaced: isPaced)
+    @Test func whatWasVerifiedLongestAgoComesFirst() {
+        func next(_ candidates: [RepairSchedule.Candidate]) -> [Int] {
+            RepairSchedule(windowSeconds: 100).next(3, of: candidates, nowSeconds: 1_000)
         }
-        #expect(next([]) == nil)
-        #expect(next([ContinuousRepairTests.candidate(951)]) == nil)
-        #expect(next([ContinuousRepairTests.candidate(950)]) == 0)
-        let old = [900, 800, TokenTimeMap.never, 850].map { ContinuousRepairTests.candidate($0) }
-        #expect(next(old) == 2)
-        #expect(next(old, isPaced: false) == nil)
-        let missed: [RepairSchedule.Candidate] = old + [ContinuousRepairTests.candidate(999, missed: true)]
-        #expect(next(missed) == 4)
-        #expect(next(missed, isPaced: false) == 4)
-        #expect(next([ContinuousRepairTests.candidate(0, possible: false)]) == nil)
-        #expect(next([ContinuousRepairTests.candidate(0, missed: true, notBefore: 1_001)]) == nil)
-        #expect(next([ContinuousRepairTests.candidate(0, missed: true, notBefore: 1_000)]) == 0)
+        #expect(next([]) == [])
+        #expect(next([Self.candidate(951)]) == [])
+        #expect(next([Self.candidate(950)]) == [0])
+        #expect(next([900, 800, TokenTimeMap.never, 850].map { Self.candidate($0) }) == [2, 1, 3])
+        #expect(next([Self.candidate(0, possible: false)]) == [])
+        #expect(next([Self.candidate(0, notBefore: 1_001)]) == [])
+        #expect(next([Self.candidate(0, notBefore: 1_000)]) == [0])
     }
+
+    /// Follows the schedule for 100 ranges through two weeks.
+    @Test(arguments: [("22:00-06:00", 1), ("01:00-05:00", 7), ("03:00-03:30", 1)])
+    func preferredHoursGiveWayBeforeARangeIsOverdue(text: String, windowDays: Int64) throws {
+        let hours = try #require(RepairPolicy.Hours(text))
+        #expect(hours.description == text)
+        var ranges = Array(repeating: Self.candidate(0), count: 100)
+        var (last, outsideCount, count): (Int64, Int, Int) = (0, 0, 0)
+        for now in stride(from: Int64(0), to: 14 * 86_400, by: 5) {
+            let schedule = RepairSchedule(windowSeconds: windowDays * 86_400, hours: hours, nowSeconds: now)
+            guard Double(now - last) >= schedule.gapSeconds(candidateCount: ranges.count) - 5,
+                let index = schedule.next(1, of: ranges, nowSeconds: now).first
+            else { continue }
+            #expect(!schedule.isOverdue(ranges[index].verifiedAtSeconds, createdAtSeconds: 0, now))
+            (ranges[index].verifiedAtSeconds, last) = (now, now)
+            count += 1
+            // The first day begins in the middle of the hours.
+            if !schedule.isPreferred, now > 86_400 { outsideCount += 1 }
+        }
+        #expect(count >= 200)
+        #expect(text == "03:00-03:30" ? outsideCount > 0 : outsideCount == 0)
+    }
+
+    @Test(arguments: ["", "22:00", "22:00-22:00", "25:00-01:00", "1:5-2:00", "22:00-06:60", "a:00-b:00", "1-2-3"])
+    func invalidHoursAreRefused(text: String) { #expect(RepairPolicy.Hours(text) == nil) }
 
     @Test func allRangesAreThroughInHalfOfTheWindow() {
         let schedule = RepairSchedule(windowSeconds: 86_400)
@@ -118,7 +136,8 @@ import Testing
             let running: [ContinuousRepair] = test.nodes.compactMap { $0?.verifyContinuously(window: .seconds(600)) }
             await test.pause(.seconds(600))
             let areEqual = try await ContinuousRepairTests.areEqual(test)
-            let states: [RangeStatus] = running.flatMap { $0.status() }
+            var states: [RangeStatus] = []
+            for repair in running { states += await repair.status() }
             // What was brought over is read once more.
             await test.pause(.seconds(600))
             let read: [Int] = running.map(\.counters.counts.bytesRead)
@@ -164,7 +183,7 @@ import Testing
             for step in 0..<3 {
                 if step == 1 { await test.pause(.seconds(600)) }
                 if step == 2 { node.missed.note(ReplicaWorld.table, node.token("a")) }
-                let verified = running[0].status().filter { $0.verifiedAtSeconds != nil && !$0.isMissed }
+                let verified = await running[0].status().filter { $0.verifiedAtSeconds != nil && !$0.isMissed }
                 let shares = try await running[0].verifiedShares()
                 samples.append((shares[ReplicaWorld.table] ?? -1, verified.reduce(0) { $0 + $1.range.share }))
             }
@@ -186,7 +205,7 @@ import Testing
             return repair.counters
         }
         #expect(counters.rangesVerified + counters.rangesFailed >= 20)
-        #expect(counters.rangesExamined < 2_000)
+        #expect(counters.rangesExamined < 2 * (counters.rangesVerified + counters.rangesFailed) + 2_000)
     }
 
     @Test(arguments: ["1", "2"]) func aKeyspaceThatAwaitsMoreReplicasDoesNotNarrowOthers(factor: String) throws {
@@ -306,8 +325,10 @@ import Testing
             let survivors: Set<NodeID> = Set(test.nodes.compactMap { $0?.id })
             for survivor in test.nodes { survivor?.ownersSeen.withLock { $0 = { _ in survivors } } }
             let waiting: [RepairTable] = (0..<300).map { CoordinatedNode.repairTable(UUID(high: 77, low: $0)) }
-            let possible: RepairTable = CoordinatedNode.repairTable(
-                ReplicaWorld.table, replication: ReplicaWorld.replication.merging(["replication_factor": "2"]) { $1 })
+            let possible = RepairTable(
+                id: ReplicaWorld.table, keyspace: "other", name: "t",
+                replication: ReplicaWorld.replication.merging(["replication_factor": "2"]) { $1 },
+                purge: waiting[0].purge)
             let repair: ContinuousRepair = node.verifyContinuously(window: .seconds(100), after: waiting + [possible])
             await test.pause(.seconds(30))
             await repair.stop()

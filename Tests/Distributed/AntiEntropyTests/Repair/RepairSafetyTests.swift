@@ -96,13 +96,12 @@ import Testing
             let target: RepairTarget = try #require(plan.targets.first { $0.range.tokens?.contains(token) == true })
             let loop: any Loop = node.host.loops[0]
             let cut: Int64? = try await LoopWork<Int64?, any Error>("repair", on: loop, of: node.host) {
-                let session = RepairSession(
-                    target, RepairStrategy(), local: node.id, messenger: node.messages, host: node.host, loop: loop
-                ) { counts, _ in #expect(counts.rowsStreamed == 0) }
-                session.foundDifferences = { _ in
+                let session = RepairSession([target], RepairStrategy(), messenger: node.messages, host: node.host)
+                session.progress = { _, counts, _ in #expect(counts.rowsStreamed == 0) }
+                session.foundDifferences = { _, _ in
                     _ = LoopWork<Void, any Error>("write", on: loop, of: node.host) { try await node.put(write) }
                 }
-                return try await session.run()
+                return try await session.cut()
             }.value()
             #expect(cut != nil)
             #expect(try await RepairSafetyTests.areEqual(test))
@@ -142,10 +141,7 @@ import Testing
                 }
                 var strategy = RepairStrategy()
                 strategy.isPreview = true
-                try await RepairSession(
-                    target, strategy, local: node.id, messenger: node.messages, host: node.host,
-                    loop: node.host.loops[0]
-                ).run()
+                try await RepairSession([target], strategy, messenger: node.messages, host: node.host).cut()
                 let mark = RepairMark(scope: scope, watermarkSeconds: 1, cutSeconds: 2, owners: target.replicas)
                 return try await ask(.repairMark, mark.encoded())
             }.value()
@@ -239,9 +235,8 @@ import Testing
             ) {
                 func repair() async throws -> Int64? {
                     try await RepairSession(
-                        target, RepairStrategy(), local: node.id, messenger: node.messages, host: node.host,
-                        loop: node.host.loops[0], cuts: cuts
-                    ).run()
+                        [target], RepairStrategy(), messenger: node.messages, host: node.host, cuts: cuts
+                    ).cut()
                 }
                 let first: Int64? = try await repair()
                 try await node.host.time.sleep(for: .seconds(3))
@@ -325,5 +320,15 @@ import Testing
             for piece in pieces { try await test.nodes[2]?.put(piece) }
             #expect(try await RepairSafetyTests.areEqual(test))
         }
+    }
+}
+
+extension RepairSession {
+    /// Runs a session of one range.
+    @discardableResult
+    fileprivate func cut() async throws -> Int64? {
+        var outcomes: [Outcome] = []
+        _ = await run { outcomes += $0.map(\.outcome) }
+        return try #require(outcomes.first).get()
     }
 }

@@ -3,6 +3,7 @@ import Cluster
 import Coordination
 import DataModel
 import Environment
+import Glibc
 import Primitives
 import SimulatedHost
 import Storage
@@ -89,6 +90,28 @@ import Testing
         #expect(report.counts.rowsStreamed == 300)
         #expect(areEqual)
     }
+
+    /// Changes the first, a middle and the last row of a wide partition on one replica. Returns the rows streamed.
+    private static func repairWidePartition() throws -> Int {
+        try CoordinatedWorld(seed: 2).run { test in
+            try await RepairTests.fill(test, partitions: 1, rows: 2_000)
+            let kinds: [RepairChange.Kind] = [0, 900, 1_999].map { .row(RepairTests.number($0), value: "new") }
+            let change = RepairChange(
+                key: RepairTests.number(0), kinds: kinds, timestamp: 2, nowSeconds: test.nowSeconds)
+            try await test.nodes[0]?.put(change.encoded())
+            return try await #require(test.nodes[1]).repair().counts.rowsStreamed
+        }
+    }
+
+    @Test func differencesInAWidePartitionAreFound() throws { #expect(try RepairTests.repairWidePartition() == 6) }
+
+    #if PLANTS
+    @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfSumsIsFound() throws {
+        InjectedBug.active = .sumsOmitTail
+        defer { InjectedBug.active = nil }
+        #expect(try RepairTests.repairWidePartition() < 6)
+    }
+    #endif
 
     @Test(arguments: 0..<16 as Range<UInt64>) func whateverDiffersIsEqualAfterwards(_ seed: UInt64) throws {
         let (before, report, after, again, isMerged): (Bool, RepairReport, Bool, RepairReport, Bool) =
@@ -213,7 +236,7 @@ import Testing
     @Test func aReplicaThatDiesOnTheWayFailsTheRestAndKeepsWhatWasRepaired() throws {
         let report: RepairReport = try CoordinatedWorld(seed: 7).run { test in
             try await RepairTests.fill(test, partitions: 40, rows: 5)
-            for node in test.nodes.compactMap(\.self) { node.engine.setHashThroughput(2_000) }
+            for node in test.nodes.compactMap(\.self) { node.engine.setHashThroughput(500) }
             let node = try #require(test.nodes[0])
             return try await node.repair { job in
                 while job.report.doneRangeCount < 2 { await test.pause(.milliseconds(50)) }

@@ -34,7 +34,7 @@ import Testing
             var generator = SeededGenerator(seed: seed)
             let world = HintWorld(seed: seed)
             world.options.batchByteCount = 150
-            world.options.batchesInFlight = 3
+            world.options.inFlightByteCount = 300
             let fails = (0..<40).map { _ in generator.oneIn(3) }
             let refuses = (0..<40).map { _ in generator.oneIn(4) }
             world.replicas.losesAnswer = { $0 < 40 && fails[$0] }
@@ -55,7 +55,7 @@ import Testing
     @Test func progressSurvivesAnOrderlyRestart() throws {
         let world = HintWorld(seed: 51)
         world.options.batchByteCount = 100
-        world.options.batchesInFlight = 1
+        world.options.inFlightByteCount = 1
         let store = try world.open()
         for number in 0..<20 { try world.append(store, number, for: world.a) }
         try world.close(store)

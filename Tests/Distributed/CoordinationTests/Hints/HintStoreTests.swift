@@ -35,13 +35,13 @@ import Testing
         let members: [Member] = [world.a, world.local].map(HintWorld.member)
         for isKilled in [true, false] {
             let store = try world.open()
-            #expect(!store.mayHaveLostHints)
+            #expect(store.loss == nil)
             try world.run { await store.setMembers(members) { _ in true } }
             try world.append(store, 1, for: world.a)
             if isKilled { world.machine.crash() } else { try world.close(store) }
             world.restart()
             let next = try world.open()
-            #expect(next.mayHaveLostHints == isKilled)
+            #expect((next.loss != nil) == isKilled)
             try world.run { await next.setMembers(members) { _ in true } }
             try world.close(next)
         }

@@ -64,7 +64,7 @@ import Testing
         let cluster: SimulatedCluster = try AccessFixture.started(
             nodeCount: 3, settings: ["continuous_repair": "false"],
             "CREATE KEYSPACE r WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
-            "CREATE TABLE r.t (id int PRIMARY KEY)", "CREATE ROLE reader")
+            "CREATE TABLE r.t (id int PRIMARY KEY)", "CREATE TABLE r.u (id int PRIMARY KEY)", "CREATE ROLE reader")
         return try cluster.run { cluster in
             try await cluster.waitUntilMembersAgree()
             var options = ConnectionOptions()
@@ -75,7 +75,9 @@ import Testing
             switch scenario {
             case .queuedDrop:
                 try await failBehindOtherChanges("DROP TABLE r.t", over: client, in: cluster)
-                return try await client.query("SELECT * FROM system_schema.tables WHERE keyspace_name = 'r'").rows
+                return try await client.query(
+                    "SELECT * FROM system_schema.tables WHERE keyspace_name = 'r' AND table_name = 't'"
+                ).rows
                     .isEmpty
             case .queuedGrant:
                 try await failBehindOtherChanges("GRANT SELECT ON r.t TO reader", over: client, in: cluster)
@@ -97,7 +99,8 @@ import Testing
     {
         for node in 1...2 { cluster.delay(from: 0, to: node, milliseconds: 300) }
         let creations = RequestFanOut("create", to: Array(0..<25), of: cluster.clients.host) { number in
-            _ = try await client.query("CREATE TYPE r.x\(number) (a int)")
+            // These changes cannot share an epoch.
+            _ = try await client.query("ALTER TABLE r.u ADD x\(number) int")
         }
         try await cluster.letTimePass(.milliseconds(10))
         try await fail(text, over: client, in: cluster)

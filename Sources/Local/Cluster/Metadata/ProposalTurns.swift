@@ -1,0 +1,98 @@
+import Environment
+import Primitives
+
+/// Lets nodes that compete for the metadata propose one after another. They queue at the first voter that responds.
+///
+/// A turn only avoids wasted rounds. Paxos alone decides, so a lost turn or two at once do no harm.
+///
+///     request := 0 to ask for the turn, 1 to end it (u8)        response := `Answer` u8
+actor ProposalTurns {
+    private struct Place {
+        let node: NodeID
+        var expiry: Deadline
+        /// Sleeps while a request of the node waits.
+        var poll: (any BackgroundWork)?
+    }
+
+    private enum Answer: UInt8 {
+        case askAgain, grantedAfterWait, grantedAtOnce
+    }
+
+    /// How long a request waits before the node is told to ask again.
+    private static let pollTime: Duration = .milliseconds(500)
+    private static let requestTimeout: Duration = .milliseconds(1_500)
+    /// How long a turn lasts at most, and how long a node that stops asking keeps its place.
+    private static let lease: Duration = .seconds(3)
+    /// A node that has had to queue does so for its next changes too.
+    private static let contentionMemory: Duration = .seconds(2)
+    /// How long a voter that has not responded is left out. Gossip takes about as long to notice a hung node.
+    private static let silenceMemory: Duration = .seconds(15)
+
+    private let host: Host
+    private let messenger: any Messenger
+    /// The first has the turn.
+    private var queue: [Place] = []
+    /// The voter at which this node has a place.
+    private var usher: NodeID?
+    private var hasCompeted: Bool = false
+    private var contendedUntil: Deadline?
+    private var silentUntil: [NodeID: Deadline] = [:]
+
+    init(host: Host, messenger: any Messenger) { (self.host, self.messenger) = (host, messenger) }
+
+    // MARK: Proposing
+
+    var wasContended: Bool { contendedUntil?.hasPassed(host.time) == false }
+
+    /// Waits for this node's turn at the first of `voters` that responds. Returns that voter, or nil if there is none
+    /// or the deadline has passed.
+    func take(at voters: [NodeID], afterCollision: Bool, until deadline: Deadline) async -> NodeID? {
+        guard messenger.formats >= .proposalTurns else { return nil }
+        hasCompeted = afterCollision
+        silentUntil = silentUntil.filter { !$0.value.hasPassed(host.time) }
+        for voter in voters where silentUntil[voter] == nil && !deadline.hasPassed(host.time) {
+            usher = voter
+            while !deadline.hasPassed(host.time), let answer = await ask(voter, until: deadline) {
+                hasCompeted = hasCompeted || answer != .grantedAtOnce
+                if answer != .askAgain { return voter }
+            }
+            end()
+        }
+        return nil
+    }
+
+    private func ask(_ voter: NodeID, until deadline: Deadline) async -> Answer? {
+        // Half of the remaining time is kept for the proposal.
+        let timeout: Duration = min(
+            ProposalTurns.requestTimeout, max(ProposalTurns.pollTime * 1.5, deadline.remaining(host.time) / 2))
+        let response: [UInt8]? = try? await messenger.request(.metadataTurn, [0], to: voter, timeout: timeout)
+        if response == nil { silentUntil[voter] = Deadline(ProposalTurns.silenceMemory, host.time) }
+        return response?.first.flatMap(Answer.init)
+    }
+
+    /// Gives up the turn or the place in the queue, if this node has one.
+    func end() {
+        guard let voter = usher.take() else { return }
+        if hasCompeted { contendedUntil = Deadline(ProposalTurns.contentionMemory, host.time) }
+        messenger.send(.metadataTurn, [1], to: voter)
+    }
+
+    // MARK: Ushering
+
+    func respond(to message: IncomingMessage) async -> [UInt8] {
+        let (node, isAsking): (NodeID, Bool) = (message.sender, message.body == [0])
+        queue.removeAll { $0.expiry.hasPassed(host.time) || $0.node == node && !isAsking }
+        queue.first?.poll?.cancel()
+        guard isAsking else { return [] }
+        let expiry = Deadline(ProposalTurns.lease, host.time)
+        let index: Int = queue.firstIndex { $0.node == node } ?? queue.count
+        if index == queue.count { queue.append(Place(node: node, expiry: expiry)) }
+        if index == 0 { return [Answer.grantedAtOnce.rawValue] }
+        let poll: any BackgroundWork = host.background.run("metadata-turn", on: host.loops[0]) { [host] in
+            _ = await host.time.tick(ProposalTurns.pollTime)
+        }
+        queue[index] = Place(node: node, expiry: expiry, poll: poll)
+        await poll.wait()
+        return [(queue.first?.node == node ? Answer.grantedAfterWait : .askAgain).rawValue]
+    }
+}

@@ -1,0 +1,60 @@
+import AdminProtocol
+import DataModel
+import Environment
+import SimulatedHost
+import Simulation
+import Testing
+
+/// The jobs of the whole cluster, and the pause and the hours of its repair.
+@Suite struct JobTests {
+    @Test func aPausedRepairIsListedAndStoppedFromAnotherNode() throws {
+        try WriteFixture.started().run { cluster in
+            @Sendable func jobs() async throws -> [JSONValue] {
+                try await cluster.admin(1).get("/jobs", as: Document.self).json["jobs"].elements
+            }
+            try await cluster.admin(2).post("/repair/pause", [])
+            try await cluster.admin(0).post("/repair/cluster", [.init("wait", "false")])
+            try await cluster.letTimePass(.seconds(30))
+            let job = try #require(try await jobs().first)
+            #expect(job["node"].plainText == cluster.nodes[0].address.hostText && job["done"] == .integer(0))
+            #expect(job["waits_for"].plainText.contains("resumerepair"))
+            #expect(try await cluster.execute("SELECT kind FROM system_views.jobs", at: 2) == ["'repair'"])
+            try await cluster.admin(1).post("/jobs/stop", [.init("id", job["id"].plainText)])
+            try await cluster.waitUntil("the job has ended", within: 10) { try await jobs().isEmpty }
+            await #expect(throws: AdminClientError.self) {
+                try await cluster.admin(1).post("/jobs/stop", [.init("id", job["id"].plainText)])
+            }
+            try await cluster.admin(1).post("/repair/unpause", [])
+            #expect(try await cluster.admin(0).operate("/repair/resume", []) { _ in }.state == .done)
+        }
+    }
+
+    @Test func theStatusOfTheClusterCountsEachRangeOnceAndNamesMissingNodes() throws {
+        try WriteFixture.started().run { cluster in
+            @Sendable func status() async throws -> JSONValue {
+                try await cluster.admin(0).get("/repair/tables", [.init("keyspace", "k")], as: Document.self).json
+            }
+            let repaired = try await cluster.admin(1).operate("/repair/cluster", [.init("keyspace", "k")]) { _ in }
+            #expect(try await status()["tables"].elements.map { $0["current"] } == [.integer(repaired.total)])
+            cluster.nodes[2].kill()
+            try await cluster.waitUntilSeenDown([2])
+            #expect(try await status()["tables"].elements.map { $0["waiting"] } == [.integer(repaired.total)])
+            #expect(try await status()["missing"].elements.count == 1)
+        }
+    }
+
+    @Test func continuousRepairWaitsForTheEndOfThePause() throws {
+        try WriteFixture.started(settings: ["continuous_repair_window": "2m"]).run { cluster in
+            @Sendable func verified() async throws -> Int {
+                try await cluster.admin(1).get("/repair/status", as: Document.self).json["ranges_verified"].integerValue
+            }
+            try await cluster.admin(0).post("/repair/pause", [])
+            try await cluster.admin(1).post("/repair/continuous", [.init("enabled", "true")])
+            try await cluster.letTimePass(.seconds(60))
+            #expect(try await verified() == 0)
+            try await cluster.admin(0).post("/repair/unpause", [])
+            try await cluster.letTimePass(.seconds(60))
+            #expect(try await verified() > 0)
+        }
+    }
+}
