@@ -58,8 +58,9 @@ struct ChangeBatch {
         for change in changes where !change.editIDs.isEmpty {
             if decided.contains(where: { change.editIDs.contains($0.id) }) {
                 change.result = result
-            } else if case .notPersisted? = failure {
-                change.result = result
+            } else if case .notPersisted(let reason, _)? = failure {
+                // The decided edit may be one without this change.
+                change.result = .failure(MetadataFailure.notPersisted(reason: reason, isDecided: false))
             } else if isUncertain {
                 change.result = .failure(failure ?? .contended(isUncertain: true))
             } else {

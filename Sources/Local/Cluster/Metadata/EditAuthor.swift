@@ -11,7 +11,9 @@ struct EditAuthor {
 
     init(local: NodeID, entropy: any Entropy) { (self.local, self.entropy) = (local, entropy) }
 
-    mutating func edit(from before: ClusterMetadata, to after: ClusterMetadata) throws -> MetadataEdit? {
+    mutating func edit(from before: ClusterMetadata, to after: ClusterMetadata, isJoined: Bool = false) throws
+        -> MetadataEdit?
+    {
         let id = UUID.version4(high: entropy.next(), low: entropy.next())
         var (desired, edit): (ClusterMetadata, MetadataEdit) = (after, MetadataEdit(from: before, to: after, id: id))
         if edit.isEmpty { return nil }
@@ -20,7 +22,7 @@ struct EditAuthor {
         }
         try sizeLimit.check(edit, from: before, to: desired)
         // A decided edit that no node can apply would block all later ones. A sole voter decides by applying it.
-        if before.voters != [local] { _ = try before.applying(edit) }
+        if before.voters != [local] || isJoined { _ = try before.applying(edit) }
         return edit
     }
 

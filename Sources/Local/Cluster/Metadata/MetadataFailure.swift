@@ -39,9 +39,14 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
         if case .contended = self { true } else { self == .expired }
     }
 
+    /// Whether a vote failed although enough voters responded, as it does while they store the change before.
+    var hasReachedMajority: Bool {
+        if case .noMajority(let reachable, let needed, _) = self { reachable >= needed } else { false }
+    }
+
     package var description: String {
         switch self {
-        case .noMajority(let reachable, let needed, let isUncertain) where reachable >= needed:
+        case .noMajority(_, _, let isUncertain) where hasReachedMajority:
             "The metadata voters did not complete their vote in time" + MetadataFailure.consequence(isUncertain)
                 + ". Check their network and disks, and retry"
         case .noMajority(let reachable, let needed, let isUncertain):

@@ -131,9 +131,10 @@ extension MetadataLog {
             if mayBeCompleted, edit != nil { openEpochs.insert(before.epoch + 1) }
             // Voters keep the promises of failed attempts, even this node's own, so the next ballot must be higher.
             round &+= 1
-            // The other nodes need not wait for this node's disk.
-            if case .chosen(let chosen) = outcome, proposedEditIDs.contains(chosen.id) { await turns.end() }
-            if try await processOutcome(outcome), edit == nil, options.isRequested || epoch == before.epoch {
+            await endTurn(after: outcome, own: proposedEditIDs, before.clusterID)
+            if try await processOutcome(outcome, own: proposedEditIDs), edit == nil,
+                options.isRequested || epoch == before.epoch
+            {
                 if let bodyError { throw bodyError }
                 return await delivered(before)
             }
@@ -144,6 +145,12 @@ extension MetadataLog {
             }
             try await prepareRetry(after: outcome, &hasTurn, &backoff, until: deadline)
         }
+    }
+
+    /// The other nodes need not wait for this node's disk.
+    private func endTurn(after outcome: EpochProposal.Outcome, own: Set<UUID>, _ clusterID: UUID) async {
+        guard case .chosen(let chosen) = outcome, own.contains(chosen.id) else { return }
+        await turns.end(with: MetadataMessages.Commit(clusterID: clusterID, edit: chosen))
     }
 
     private func delivered(_ metadata: ClusterMetadata) async -> ClusterMetadata {
@@ -166,10 +173,13 @@ extension MetadataLog {
     private func takeTurn(afterCollision: Bool, until deadline: Deadline) async -> Bool {
         let voters: [NodeID] =
             metadata?.voters.filter { liveness?.isAlive($0) != false || !silentMembers.contains($0) } ?? []
-        guard let usher = await turns.take(at: voters, afterCollision: afterCollision, until: deadline) else {
+        guard let turn = await turns.take(at: voters, afterCollision: afterCollision, until: deadline) else {
             return false
         }
-        _ = await catchUp(from: usher)
+        let last: MetadataEdit? = turn.last?.clusterID == metadata?.clusterID ? turn.last?.edit : nil
+        if last?.epoch ?? .max > epoch + 1 { _ = await catchUp(from: turn.usher) }
+        // If it cannot be stored, the vote finds it again and reports that.
+        if let last { try? await learn(last) }
         return true
     }
 
@@ -200,14 +210,34 @@ extension MetadataLog {
         }
     }
 
+    /// Learns an epoch from the voters if it has not arrived otherwise. Its proposer may have died before it announced
+    /// the edit, and requests wait for an epoch that this node has seen in a message.
+    func recover(_ epoch: UInt64) async {
+        guard await host.time.tick(settings.voteTimeout), self.epoch < epoch, latecomers == nil else { return }
+        await lock(.propose)
+        defer { unlock(.propose) }
+        var round: UInt64 = 1
+        for _ in 0..<4 {
+            guard let before = metadata, before.epoch < epoch, !isStopped else { return }
+            let outcome: EpochProposal.Outcome = await vote(on: nil, from: before, round).outcome
+            if case .preempted(let ballot) = outcome { round = max(round, ballot.round) }
+            round &+= 1
+            // A voter that knows the decision shows that in its messages, which start a fetch.
+            if case .behind = outcome { return }
+            guard (try? await processOutcome(outcome)) == false else { return }
+        }
+    }
+
     /// Acts on the outcome of an attempt. Returns true if it has proved that the metadata was the newest.
-    private func processOutcome(_ outcome: EpochProposal.Outcome) async throws -> Bool {
+    ///
+    /// - Parameter own: the IDs of the edits that the caller has proposed.
+    private func processOutcome(_ outcome: EpochProposal.Outcome, own: Set<UUID> = []) async throws -> Bool {
         switch outcome {
         case .chosen(let chosen):
             // If this node cannot store the edit, it learns it again through the next messages of its peers.
             defer { announce(chosen) }
             do { try await learn(chosen) } catch {
-                throw MetadataFailure.notPersisted(reason: "\(error)", isDecided: true)
+                throw MetadataFailure.notPersisted(reason: "\(error)", isDecided: own.contains(chosen.id))
             }
             await waitForDelivery(chosen.epoch)
         case .behind(let node): _ = await catchUp(from: node)
@@ -238,9 +268,9 @@ extension MetadataLog {
             if metadata?.epoch != before.epoch { return nil }
             throw error
         }
-        // A batch that is too large must not fail its first change.
+        // A batch that is too large, or that one edit cannot express, must not fail its first change.
         if let desired, let joined = batch.extending(desired, with: joinableChanges),
-            let edit = try? author.edit(from: before, to: joined)
+            let edit = try? author.edit(from: before, to: joined, isJoined: true)
         {
             batch.noteProposal(edit)
             return edit

@@ -50,11 +50,16 @@ extension MetadataLog {
         switch known.member(identity.id)?.state {
         case nil:
             // Losing against other nodes shows that the cluster makes progress, so it is no reason to give up.
+            // A node that has found its cluster at the last moment still gets an attempt.
+            var limit: Duration = max(
+                settings.fetchTimeout, .nanoseconds(deadline - min(deadline, host.time.monotonicNanoseconds)))
             while true {
                 do {
-                    try await join(until: deadline, joins)
+                    try await join(within: limit, joins)
                     break
-                } catch let failure as MetadataFailure where failure.isContention {
+                } catch let failure as MetadataFailure where failure.isContention || failure.hasReachedMajority {
+                    // The node has lost its place in the queue, and must be able to wait for all nodes ahead of it.
+                    limit = min(max(limit * 2, timeout), .seconds(3_600))
                     guard await sleepBeforeRetry() else { throw MetadataFailure.stopped }
                 }
             }
@@ -169,12 +174,7 @@ extension MetadataLog {
             reason: "it belongs to the cluster '\(other.clusterName)' with the id \(other.clusterID)")
     }
 
-    private func join(
-        until deadline: UInt64, _ joins: @escaping @Sendable (ClusterMetadata) -> Bool
-    ) async throws {
-        let now: UInt64 = host.time.monotonicNanoseconds
-        // A node that has found its cluster at the last moment still gets an attempt.
-        let timeout: Duration = max(settings.fetchTimeout, .nanoseconds(deadline - min(deadline, now)))
+    private func join(within timeout: Duration, _ joins: @escaping @Sendable (ClusterMetadata) -> Bool) async throws {
         let seed: UInt64 = host.entropy.next()
         let own: Member = ownEntry(tokens: [], in: metadata?.formats ?? .first)
         let tokenCount: Int = identity.node.tokens.count

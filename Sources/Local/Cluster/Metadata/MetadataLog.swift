@@ -10,48 +10,7 @@ import Synchronization
 /// The Paxos rules are in the value types. The actor sends their messages and persists state before publishing it. It
 /// serializes state changes, and notifies the listener of each value in order.
 package actor MetadataLog {
-    /// The properties of this node that go into its member entry.
-    package struct Identity: Sendable {
-        package var id: NodeID
-        package var clusterName: String
-        package var internode: SocketAddress
-        package var native: SocketAddress
-        package var datacenter: String
-        package var rack: String
-        /// The local node. Its tokens are used only if it founds the cluster. A joining node is allocated new ones.
-        package var node: LocalNode
-        package var releaseVersion: String
-        /// The newest format version that this node supports. It founds clusters with it, and rejects newer ones.
-        package var formats: FormatVersion
-        /// The name that the operator gave the node, or empty.
-        package var name: String
-
-        package init(
-            _ node: LocalNode, internode: SocketAddress, native: SocketAddress, releaseVersion: String,
-            formats: FormatVersion = .newest, name: String = ""
-        ) {
-            self.name = name
-            self.formats = formats
-            self.id = NodeID(node.hostID)
-            self.clusterName = node.clusterName
-            self.internode = internode
-            self.native = native
-            self.datacenter = node.dataCenter
-            self.rack = node.rack
-            self.node = node
-            self.releaseVersion = releaseVersion
-        }
-    }
-
-    /// When a node that finds no cluster founds one.
-    package enum Founding: Sendable {
-        /// Only the first seed founds one, after waiting long enough to rule out that another seed has a cluster.
-        case afterWaitingForSeeds
-        /// Likewise, but without waiting for seeds that do not respond.
-        case immediately
-        case never
-    }
-
+    package typealias Identity = MemberIdentity
     package typealias Settings = MetadataSettings
 
     let host: Host
@@ -64,6 +23,8 @@ package actor MetadataLog {
     /// While a background fetch is in progress, the time before which no other one starts. Otherwise 0.
     private nonisolated let nextFetchNanoseconds = Atomic<UInt64>(0)
     private nonisolated let unansweredCount: Atomic<Int> = Atomic(0)
+    /// The newest epoch that `recover` is responsible for, or that has arrived.
+    private nonisolated let recoveringEpoch = Atomic<UInt64>(0)
 
     var metadata: ClusterMetadata?
     /// The most recent edits, in order and without gaps, up to the one that produced `metadata`.
@@ -151,6 +112,12 @@ package actor MetadataLog {
     /// Reports an epoch seen in a node's message. A newer epoch is fetched in the background.
     package nonisolated func observed(epoch: UInt64, at node: NodeID) {
         guard epoch > self.epoch, self.epoch > 0 else { return }
+        if recoveringEpoch.max(epoch, ordering: .relaxed).oldValue < epoch {
+            inBackground("metadata-recover") { log in
+                await log.recover(epoch)
+                _ = log.recoveringEpoch.compareExchange(expected: epoch, desired: log.epoch, ordering: .relaxed)
+            }
+        }
         let now: UInt64 = host.time.monotonicNanoseconds
         let until: UInt64 = nextFetchNanoseconds.load(ordering: .relaxed)
         guard now >= until else { return }

@@ -2,6 +2,15 @@ package import DataModel
 
 /// The timeouts and retention limits of `MetadataLog`.
 package struct MetadataSettings: Sendable {
+    /// When a node that finds no cluster founds one.
+    package enum Founding: Sendable {
+        /// Only the first seed founds one, after waiting long enough to rule out that another seed has a cluster.
+        case afterWaitingForSeeds
+        /// Likewise, but without waiting for seeds that do not respond.
+        case immediately
+        case never
+    }
+
     package var voteTimeout: Duration = .seconds(1)
     /// The timeout for fetching edits or a snapshot.
     package var fetchTimeout: Duration = .seconds(5)
@@ -12,7 +21,7 @@ package struct MetadataSettings: Sendable {
     package var fetchRetryDelay: Duration = .milliseconds(500)
     /// How long to wait for members to acknowledge a change before reporting success to the caller.
     package var commitTimeout: Duration = .milliseconds(300)
-    package var founding: MetadataLog.Founding = .afterWaitingForSeeds
+    package var founding: Founding = .afterWaitingForSeeds
     /// How long the first seed waits for silent seeds before it founds a cluster. They may belong to one and be
     /// starting.
     package var foundingTimeout: Duration = .seconds(30)

@@ -3,10 +3,18 @@ import Primitives
 
 /// Lets nodes that compete for the metadata propose one after another. They queue at the first voter that responds.
 ///
-/// A turn only avoids wasted rounds. Paxos alone decides, so a lost turn or two at once do no harm.
+/// A turn only avoids wasted rounds. Paxos alone decides, so a lost turn or two at once do no harm. The edit that a turn has
+/// decided travels with the next turn, because its announcement waits for the proposer's disk.
 ///
-///     request := 0 to ask for the turn, 1 to end it (u8)        response := `Answer` u8
+///     request := 0 to ask for the turn | 1 to end it · [commit]        response := `Answer` u8 · [commit]
 actor ProposalTurns {
+    struct Turn {
+        /// The voter that has granted it.
+        let usher: NodeID
+        /// The edit of the turn before, if that is known.
+        let last: MetadataMessages.Commit?
+    }
+
     private struct Place {
         let node: NodeID
         var expiry: Deadline
@@ -28,10 +36,13 @@ actor ProposalTurns {
     /// How long a voter that has not responded is left out. Gossip takes about as long to notice a hung node.
     private static let silenceMemory: Duration = .seconds(15)
 
+    private static let commitByteLimit: Int = 64 << 10
+
     private let host: Host
     private let messenger: any Messenger
     /// The first has the turn.
     private var queue: [Place] = []
+    private var lastCommit: [UInt8] = []
     /// The voter at which this node has a place.
     private var usher: NodeID?
     private var hasCompeted: Bool = false
@@ -44,55 +55,60 @@ actor ProposalTurns {
 
     var wasContended: Bool { contendedUntil?.hasPassed(host.time) == false }
 
-    /// Waits for this node's turn at the first of `voters` that responds. Returns that voter, or nil if there is none
-    /// or the deadline has passed.
-    func take(at voters: [NodeID], afterCollision: Bool, until deadline: Deadline) async -> NodeID? {
+    /// Waits for this node's turn at the first of `voters` that responds. Returns nil if there is none, or if the
+    /// deadline has passed.
+    func take(at voters: [NodeID], afterCollision: Bool, until deadline: Deadline) async -> Turn? {
         guard messenger.formats >= .proposalTurns else { return nil }
         hasCompeted = afterCollision
         silentUntil = silentUntil.filter { !$0.value.hasPassed(host.time) }
         for voter in voters where silentUntil[voter] == nil && !deadline.hasPassed(host.time) {
             usher = voter
-            while !deadline.hasPassed(host.time), let answer = await ask(voter, until: deadline) {
+            while !deadline.hasPassed(host.time), let (answer, commit) = await ask(voter, until: deadline) {
                 hasCompeted = hasCompeted || answer != .grantedAtOnce
-                if answer != .askAgain { return voter }
+                if answer != .askAgain { return Turn(usher: voter, last: try? MetadataMessages.decodeCommit(commit)) }
             }
             end()
         }
         return nil
     }
 
-    private func ask(_ voter: NodeID, until deadline: Deadline) async -> Answer? {
+    private func ask(_ voter: NodeID, until deadline: Deadline) async -> (Answer, commit: [UInt8])? {
         // Half of the remaining time is kept for the proposal.
         let timeout: Duration = min(
             ProposalTurns.requestTimeout, max(ProposalTurns.pollTime * 1.5, deadline.remaining(host.time) / 2))
         let response: [UInt8]? = try? await messenger.request(.metadataTurn, [0], to: voter, timeout: timeout)
         if response == nil { silentUntil[voter] = Deadline(ProposalTurns.silenceMemory, host.time) }
-        return response?.first.flatMap(Answer.init)
+        guard let response, let answer = response.first.flatMap(Answer.init) else { return nil }
+        return (answer, Array(response.dropFirst()))
     }
 
     /// Gives up the turn or the place in the queue, if this node has one.
-    func end() {
+    func end(with decided: MetadataMessages.Commit? = nil) {
         guard let voter = usher.take() else { return }
         if hasCompeted { contendedUntil = Deadline(ProposalTurns.contentionMemory, host.time) }
-        messenger.send(.metadataTurn, [1], to: voter)
+        let commit: [UInt8]? = decided.flatMap {
+            $0.edit.byteCount <= ProposalTurns.commitByteLimit ? MetadataMessages.encode($0) : nil
+        }
+        messenger.send(.metadataTurn, [1] + (commit ?? []), to: voter)
     }
 
     // MARK: Ushering
 
     func respond(to message: IncomingMessage) async -> [UInt8] {
         let (node, isAsking): (NodeID, Bool) = (message.sender, message.body == [0])
+        if !isAsking, queue.first?.node == node { lastCommit = Array(message.body.dropFirst()) }
         queue.removeAll { $0.expiry.hasPassed(host.time) || $0.node == node && !isAsking }
         queue.first?.poll?.cancel()
         guard isAsking else { return [] }
         let expiry = Deadline(ProposalTurns.lease, host.time)
         let index: Int = queue.firstIndex { $0.node == node } ?? queue.count
         if index == queue.count { queue.append(Place(node: node, expiry: expiry)) }
-        if index == 0 { return [Answer.grantedAtOnce.rawValue] }
+        if index == 0 { return [Answer.grantedAtOnce.rawValue] + lastCommit }
         let poll: any BackgroundWork = host.background.run("metadata-turn", on: host.loops[0]) { [host] in
             _ = await host.time.tick(ProposalTurns.pollTime)
         }
         queue[index] = Place(node: node, expiry: expiry, poll: poll)
         await poll.wait()
-        return [(queue.first?.node == node ? Answer.grantedAfterWait : .askAgain).rawValue]
+        return queue.first?.node == node ? [Answer.grantedAfterWait.rawValue] + lastCommit : [Answer.askAgain.rawValue]
     }
 }

@@ -52,6 +52,20 @@ import Testing
         }
     }
 
+    @Test func anEpochIsLearnedAlthoughItsProposerDiedBeforeAnnouncingIt() throws {
+        let harness = MetadataHarness(seed: 4, machineCount: 3)
+        try harness.formCluster()
+        try harness.run {
+            harness.net.lostVerbs = [.metadataCommit]
+            let epoch = try await harness.createKeyspace("last", on: 0).epoch
+            harness.crash(0)
+            harness.logs[1]?.observed(epoch: epoch, at: try #require(harness.ids[0]))
+            try await harness.machines[1].host.time.sleep(for: .seconds(1))
+            #expect(harness.logs[1]?.current?.schema.keyspaces.keys.sorted() == ["last"])
+        }
+        #expect(harness.broken == [])
+    }
+
     @Test func concurrentNoOpsShareAConfirmation() throws {
         let harness = MetadataHarness(seed: 5, machineCount: 3)
         try harness.run {
