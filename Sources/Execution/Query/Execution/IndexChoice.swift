@@ -89,7 +89,7 @@ extension ShardReader {
     var combinesIndexes: Bool { coordination.view.messages.formats >= .indexFilters }
 
     func ownedTokens(of table: CompiledTable) -> TokenRanges {
-        let owned: TokenRanges? = try? proxy.placements.entry(of: table).tokens(ofLocal: coordination.view.local)
+        let owned: TokenRanges? = try? proxy.placements.entry(of: table).localTokens
         return owned.flatMap { $0.isEmpty ? nil : $0 } ?? .all
     }
 

@@ -8,25 +8,31 @@ import DataModel
 ///
 /// Hot: queried once per request. The most recently used table needs no dictionary lookup.
 final class PlacementCache {
+    /// What takes a pass over the ring to derive from a placement. The tables of a keyspace share it.
+    fileprivate final class Ranges {
+        let placement: Placement
+        let local: NodeID
+        lazy var scanned: [PlacedRange] = PlacementCache.merged(placement.scanRanges)
+        lazy var owned = TokenRanges(placement.ranges(of: local))
+
+        init(_ placement: Placement, local: NodeID) { (self.placement, self.local) = (placement, local) }
+    }
+
     /// A table and its placement.
     final class Entry {
         let table: CompiledTable
         let placement: Placement
-        /// The ranges of a scan, ascending. Adjacent ranges with the same replicas, in any order, are merged.
-        private(set) lazy var scanRanges: [PlacedRange] = PlacementCache.merged(placement.scanRanges)
-        private var owned: TokenRanges?
+        private let ranges: Ranges
         private var partialPlans: [[NodeID]: ReplicaPlan] = [:]
 
-        init(_ table: CompiledTable, _ placement: Placement) {
-            self.table = table
-            self.placement = placement
+        fileprivate init(_ table: CompiledTable, _ ranges: Ranges) {
+            (self.table, self.placement, self.ranges) = (table, ranges.placement, ranges)
         }
 
-        func tokens(ofLocal node: NodeID) -> TokenRanges {
-            let tokens: TokenRanges = owned ?? TokenRanges(placement.ranges(of: node))
-            owned = tokens
-            return tokens
-        }
+        /// The ranges of a scan, ascending. Adjacent ranges with the same replicas, in any order, are merged.
+        var scanRanges: [PlacedRange] { ranges.scanned }
+        /// The tokens that this node replicates.
+        var localTokens: TokenRanges { ranges.owned }
 
         /// Returns a plan that reads from a subset of a settled replica set.
         func plan(of positions: UInt64, in whole: ReplicaPlan, _ view: ClusterView) -> ReplicaPlan {
@@ -47,6 +53,8 @@ final class PlacementCache {
     private var version: UInt64 = 0
     private var last: Entry?
     private var entries: [ObjectIdentifier: Entry] = [:]
+    /// By placement. Schema changes keep them.
+    private var ranges: [ObjectIdentifier: Ranges] = [:]
 
     private static let entryLimit = 256
 
@@ -67,6 +75,7 @@ final class PlacementCache {
 
     private func find(_ table: CompiledTable) throws(CQLError) -> Entry {
         if version != view.version || entries.count >= PlacementCache.entryLimit { removeAll() }
+        if version != view.version || ranges.count >= PlacementCache.entryLimit { ranges = [:] }
         version = view.version
         let found: Entry
         if let cached = entries[ObjectIdentifier(table)] {
@@ -74,7 +83,11 @@ final class PlacementCache {
         } else {
             do throws(ReplicationError) {
                 let keyspace: String = table.definition.keyspace
-                found = Entry(table, try view.topology.placement(forKeyspace: keyspace, replication: table.replication))
+                let placement: Placement = try view.topology.placement(
+                    forKeyspace: keyspace, replication: table.replication)
+                let shared: Ranges = ranges[ObjectIdentifier(placement)] ?? Ranges(placement, local: view.local)
+                ranges[ObjectIdentifier(placement)] = shared
+                found = Entry(table, shared)
             } catch { throw .serverError(message: error.description) }
             entries[ObjectIdentifier(table)] = found
         }
