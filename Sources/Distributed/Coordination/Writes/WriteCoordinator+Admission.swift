@@ -42,14 +42,22 @@ extension WriteCoordinator {
     ///
     /// That backlog is limited in bytes, so the larger the update, the fewer requests are too many.
     func isFlooded(_ position: Int, of plan: ReplicaPlan, among alive: UInt64, byteCount: Int) -> Bool {
-        plan.link(at: position, of: view.messages).outstandingCount > (1 << 20) / max(byteCount, 4 << 10)
+        outstandingCount(at: position, of: plan, byteCount: byteCount) > (1 << 20) / max(byteCount, 4 << 10)
             && view.ranking(alive, of: plan).farBehind >> UInt64(position) & 1 != 0
+    }
+
+    /// Counts the unanswered requests on the links that a write of some size takes to a peer.
+    func outstandingCount(at position: Int, of plan: ReplicaPlan, byteCount: Int) -> Int {
+        let count: Int = plan.link(at: position, of: view.messages).outstandingCount
+        guard byteCount > MessageSettings.largeByteCount else { return count }
+        return count + view.messages.link(to: plan.set.node(at: position), lane: .bulk).outstandingCount
     }
 
     /// Returns the live replicas without the peers whose backlog is full and that the consistency level can do without.
     @inline(never)
     func withoutLaggards(_ alive: UInt64, _ plan: ReplicaPlan, _ quorum: WriteQuorum) -> UInt64 {
-        let doubtful: UInt64 = quorum.failed | (view.localHealth == .stalled ? plan.localBit : 0)
+        let doubtful: UInt64 =
+            quorum.failed | view.ranking(alive, of: plan).unusable | (view.localHealth == .stalled ? plan.localBit : 0)
         var kept: UInt64 = alive
         var full: UInt64 = Positions(alive & ~plan.localBit).reduce(0) {
             backlog.isFull(plan.link(at: $1, of: view.messages)) ? $0 | 1 << UInt64($1) : $0

@@ -127,7 +127,8 @@ public final class WriteCoordinator: @unchecked Sendable {
         _ mutation: RawSpan, to table: TableStore?, _ plan: ReplicaPlan, positions: UInt64, hinted: UInt64 = 0,
         ticket: WriteTicket, timeoutMilliseconds: UInt32, observer: any WriteObserver, tag: UInt64
     ) {
-        for position in Positions(hinted) where plan.link(at: position, of: view.messages).outstandingCount == 0 {
+        for position in Positions(hinted)
+        where outstandingCount(at: position, of: plan, byteCount: mutation.byteCount) == 0 {
             write(
                 mutation, to: table, plan, positions: 1 << UInt64(position), ticket: ticket,
                 timeoutMilliseconds: timeoutMilliseconds, observer: UnobservedWrite(), tag: 0)

@@ -10,8 +10,10 @@ import Views
 
 /// Writes beside a sick node, in shapes that the availability checker does not draw.
 @Suite struct SickPeerTests {
-    private func started(nodeCount: Int, factor: Int, _ statements: String...) throws -> SimulatedCluster {
-        let cluster = try SimulatedCluster(seed: 1, nodeCount: nodeCount, shardCount: 1)
+    private func started(nodeCount: Int, factor: Int, _ statements: String..., settings: [String: String] = [:])
+        throws -> SimulatedCluster
+    {
+        let cluster = try SimulatedCluster(seed: 1, nodeCount: nodeCount, shardCount: 1, settings: settings)
         try cluster.start()
         try cluster.run { cluster in
             try await cluster.execute(
@@ -34,7 +36,32 @@ import Views
         }
     }
 
-    @Test func largeUpdatesForASlowReplicaDoNotFillTheViewBacklog() throws {
+    @Test func aPeerWithAFullBacklogGetsTheWritesThatAHungOneCannotAnswer() throws {
+        try started(nodeCount: 3, factor: 3, settings: ["memtable_heap_space": "24MiB"]).run { cluster in
+            cluster.world.network.changeLink(from: cluster.nodes[1].machine, to: cluster.nodes[0].machine) {
+                $0.latency = SimulatedLatency(minimum: .milliseconds(800), maximum: .milliseconds(800))
+            }
+            cluster.nodes[2].machine.disk.faults.isHung = true
+            let connection = try await cluster.clients.connect(to: cluster.nodes[0])
+            let insert = try await connection.prepare("INSERT INTO k.t (id, c, v) VALUES (?, 0, ?)")
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for step in 0..<2_000 {
+                    let isQuorum = step % 2 == 0 && step >= 1_000
+                    let value = String(repeating: "x", count: step < 1_000 || isQuorum ? 1 : 200_000)
+                    group.addTask {
+                        _ = try await connection.execute(
+                            insert, values: [Int32(step % 50), value],
+                            options: QueryOptions(consistency: isQuorum ? .quorum : .one))
+                    }
+                    try await cluster.letTimePass(.milliseconds(6))
+                }
+                try await group.waitForAll()
+            }
+            cluster.nodes[2].machine.disk.faults.isHung = false
+        }
+    }
+
+    @Test(arguments: [70_000, 200_000]) func largeUpdatesForASlowReplicaDoNotFillTheViewBacklog(size: Int) throws {
         let view =
             "CREATE MATERIALIZED VIEW k.m AS SELECT * FROM k.t WHERE id IS NOT NULL AND c IS NOT NULL "
             + "PRIMARY KEY (c, id)"
@@ -48,7 +75,7 @@ import Views
             let insert = try await connection.prepare("INSERT INTO k.t (id, c, v) VALUES (?, ?, ?)")
             var largest = 0
             for step in 0..<400 {
-                let value = String(repeating: "x", count: step < 200 ? 1 : 200_000)
+                let value = String(repeating: "x", count: step < 200 ? 1 : size)
                 _ = try await connection.execute(
                     insert, values: [Int32(step), Int32(step + 1_000), value],
                     options: QueryOptions(consistency: .quorum))
