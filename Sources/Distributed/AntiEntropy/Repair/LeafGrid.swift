@@ -11,6 +11,8 @@ package struct LeafGrid: Hashable, Sendable {
 
     /// The target number of partitions per leaf.
     package static let partitionsPerLeaf = 32
+    /// A larger partition counts as several, so that a throttled replica hashes a leaf within its request's timeout.
+    static let partitionByteLimit: Int = 256 << 10
     /// The maximum number of leaves per token range.
     package static let leafLimit = 1 << 15
     package static let maximumDepth: UInt8 = 48

@@ -26,6 +26,9 @@ final class RangeRepair {
     var counts = RepairCounts()
     private var depth: UInt8 = 0
     private var leavesCall: RepairCall?
+    /// How many leaves the next call asks for. A replica's shards hash at once, and lose what lies beyond the first leaf
+    /// that one of them has not reached in its time slice.
+    private var leafLimit: Int = 64
     /// The mutations that wait to be sent, by replica.
     private var outgoing: [Int: [[UInt8]]] = [:]
     /// By replica: the oldest completed truncation that it reported while the `outgoing` data was fetched.
@@ -103,8 +106,11 @@ final class RangeRepair {
     func nextLeaves(_ mode: HashMode) -> RepairCall? {
         guard let rest, failure == nil else { return nil }
         if let leavesCall { return leavesCall }
+        let grid = LeafGrid(tokens: rest, depth: depth)
+        let end: Token? = grid.leafCount > leafLimit ? grid.leaves(limit: leafLimit).last?.upperBound : nil
         let request = LeavesRequest(
-            scope: RepairScope(table: scope.table, tokens: rest), depth: depth, frame: frame, mode: mode)
+            scope: RepairScope(table: scope.table, tokens: rest.lowerBound...(end ?? rest.upperBound)), depth: depth,
+            frame: frame, mode: mode)
         leavesCall = call(.repairLeaves, request.encoded())
         return leavesCall
     }
@@ -122,6 +128,7 @@ final class RangeRepair {
             fail(target.replicas[responses.firstIndex(where: \.hashes.isEmpty) ?? 0], "It returned no hashes")
             return ([], 0)
         }
+        leafLimit = leaves.count < leafLimit ? leaves.count : min(2 * leafLimit, RepairReplica.leafLimit)
         rest = end < pending.upperBound ? Token(ordinal: end.ordinal + 1)...pending.upperBound : nil
         let hashes: [[LeafHash]] = responses.map { Array($0.hashes.prefix(leaves.count)) }
         for index in leaves.indices {

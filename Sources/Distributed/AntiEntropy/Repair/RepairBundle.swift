@@ -3,7 +3,7 @@ import Primitives
 
 /// Several repair requests in one message, and the replies to the first of them.
 ///
-///     request := (verb u8 · length u32 · body)*
+///     request := reply limit u32 · (verb u8 · length u32 · body)*
 ///     reply   := (code u16 · length u32 · body)*        code 0: a response; otherwise a refusal, with its reason
 enum RepairBundle {
     struct Request: Equatable, Sendable {
@@ -34,8 +34,9 @@ enum RepairBundle {
         }
     }
 
-    static func requests(_ bytes: [UInt8]) throws(DecodingError) -> [Request] {
+    static func requests(_ bytes: [UInt8]) throws(DecodingError) -> (replyLimit: Int, requests: [Request]) {
         var reader = ByteReader(bytes.span.bytes)
+        let replyLimit: Int = min(byteLimit, Int(try reader.readUInt32()))
         var requests: [Request] = []
         while !reader.isAtEnd {
             guard let verb = Verb(rawValue: try reader.readUInt8()) else {
@@ -43,7 +44,7 @@ enum RepairBundle {
             }
             requests.append(Request(verb: verb, body: try reader.readArray(Int(try reader.readUInt32()))))
         }
-        return requests
+        return (replyLimit, requests)
     }
 
     static func replies(_ bytes: [UInt8]) throws(DecodingError) -> [Reply] {

@@ -40,7 +40,9 @@ struct RepairChannel: Sendable {
         }
     }
 
-    static let requestTimeout: Duration = .seconds(600)
+    private static let requestTimeout: Duration = .seconds(600)
+    /// The replies that one step holds. The nodes share it, and each may exceed its part by one reply.
+    private static let heldByteLimit: Int = 24 << 20
 
     let messenger: any Messenger
     let host: Host
@@ -56,7 +58,7 @@ struct RepairChannel: Sendable {
         }
     }
 
-    /// Collects replies for about one time slice, and no more than a bundle's size from each node. The first call is
+    /// Collects replies for about one time slice, and no more than its part of `heldByteLimit` from each node. The first call is
     /// always answered.
     ///
     /// - Parameter groups: divides the nodes into groups that take turns.
@@ -67,10 +69,11 @@ struct RepairChannel: Sendable {
                 slots[node, default: []].append(Slot(call: call, index: index))
             }
         }
+        let byteLimit: Int = min(RepairBundle.byteLimit, RepairChannel.heldByteLimit / max(1, slots.count))
         for group in groups(slots.keys.sorted()) {
             try checkCancellation()
             let work = RequestFanOut<NodeID, Void>("repair", to: group, on: loop, of: host) { [slots] node in
-                await fill(slots[node] ?? [], from: node)
+                await fill(slots[node] ?? [], from: node, byteLimit: byteLimit)
             }
             // The work does not throw, so a failure means that this node is stopping.
             for case .failure in await work.results() { throw .cancelled }
@@ -78,20 +81,36 @@ struct RepairChannel: Sendable {
         try checkCancellation()
     }
 
+    /// Sends one request, and repeats it while a queue is full. A repeated final mark leaves its range unverified.
+    func request(_ verb: Verb, _ body: [UInt8], to node: NodeID) async throws(MessageFailure) -> [UInt8] {
+        let deadline = Deadline(RepairChannel.requestTimeout, host.time)
+        var backoff = Backoff(from: .milliseconds(50), to: .seconds(2))
+        while true {
+            do throws(MessageFailure) {
+                return try await messenger.request(verb, body, to: node, timeout: RepairChannel.requestTimeout)
+            } catch {
+                guard error.isOverload, !deadline.hasPassed(host.time), !cancellation.isCancelled,
+                    await host.time.tick(backoff.next())
+                else { throw error }
+            }
+        }
+    }
+
     private func checkCancellation() throws(RepairFailure) {
         if cancellation.isCancelled || Task.isCancelled { throw .cancelled }
     }
 
-    private func fill(_ slots: [Slot], from node: NodeID) async {
+    private func fill(_ slots: [Slot], from node: NodeID, byteLimit: Int) async {
         let deadline = Deadline(RepairBundle.timeSlice, host.time)
         var heldByteCount: Int = slots.reduce(0) { $0 + $1.byteCount }
         var rest: ArraySlice<Slot> = slots.filter { $0.reply == nil }[...]
         while !rest.isEmpty, !cancellation.isCancelled {
             let hasAnsweredFirst: Bool = slots[0].reply != nil
-            if hasAnsweredFirst, heldByteCount >= RepairBundle.byteLimit || deadline.hasPassed(host.time) { return }
+            if hasAnsweredFirst, heldByteCount >= byteLimit || deadline.hasPassed(host.time) { return }
             let replies: [RepairCall.Reply]
             do throws(MessageFailure) {
-                replies = try await send(heldByteCount < RepairBundle.byteLimit ? rest : rest.prefix(1), to: node)
+                let room: Int = byteLimit - heldByteCount
+                replies = try await send(room > 0 ? rest : rest.prefix(1), to: node, replyLimit: room)
             } catch { replies = rest.map { _ in .failure(error) } }
             for (slot, reply) in zip(rest, replies) {
                 slot.reply = reply
@@ -102,24 +121,26 @@ struct RepairChannel: Sendable {
     }
 
     /// Returns the replies to the first slots, at least one.
-    private func send(_ slots: ArraySlice<Slot>, to node: NodeID) async throws(MessageFailure) -> [RepairCall.Reply] {
-        let timeout: Duration = RepairChannel.requestTimeout
+    private func send(_ slots: ArraySlice<Slot>, to node: NodeID, replyLimit: Int) async throws(MessageFailure)
+        -> [RepairCall.Reply]
+    {
         if slots.count == 1 || messenger.formats < .repairBundles, let request = slots.first?.call.request {
             do throws(MessageFailure) {
-                return [.success(try await messenger.request(request.verb, request.body, to: node, timeout: timeout))]
+                return [.success(try await self.request(request.verb, request.body, to: node))]
             } catch {
                 guard case .refused = error else { throw error }
                 return [.failure(error)]
             }
         }
         var writer = ByteWriter(capacity: 4_096)
+        writer.write(UInt32(clamping: replyLimit))
         var sentCount: Int = 0
         for slot in slots {
             if sentCount > 0, writer.count + slot.call.request.body.count > RepairBundle.byteLimit { break }
             RepairBundle.write(slot.call.request, to: &writer)
             sentCount += 1
         }
-        let response: [UInt8] = try await messenger.request(.repairBundle, writer.array(), to: node, timeout: timeout)
+        let response: [UInt8] = try await request(.repairBundle, writer.array(), to: node)
         let replies: [RepairBundle.Reply]
         do throws(DecodingError) {
             replies = try RepairBundle.replies(response)
@@ -128,5 +149,15 @@ struct RepairChannel: Sendable {
             throw .malformed(node, "\(replies.count) replies to \(sentCount) requests")
         }
         return replies.map { $0.mapError { .refused(node, code: $0.code, reason: $0.reason) } }
+    }
+}
+
+extension MessageFailure {
+    /// Whether a queue on either side was full.
+    fileprivate var isOverload: Bool {
+        switch self {
+        case .overloaded, .refused(_, TransportFailure.overloaded, _): true
+        default: false
+        }
     }
 }

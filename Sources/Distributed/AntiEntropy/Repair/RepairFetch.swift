@@ -11,9 +11,8 @@ struct RepairFetch: Sendable {
     /// The number of attempts to fetch a row that keeps changing between its parts.
     private static let attemptLimit = 4
 
-    let messenger: any Messenger
+    let channel: RepairChannel
     let node: NodeID
-    let timeout: Duration
 
     /// Returns the response to a fetch that was refused as too large. It is empty if the first entry has several units.
     func run(_ request: FetchRequest) async throws -> [UInt8] {
@@ -33,8 +32,7 @@ struct RepairFetch: Sendable {
             var writer = ByteWriter(capacity: 8 + body.count)
             writer.write(UInt64(response.count))
             writer.write(body)
-            let part: [UInt8] = try await messenger.request(
-                .repairFetchPart, writer.array(), to: node, timeout: timeout)
+            let part: [UInt8] = try await channel.request(.repairFetchPart, writer.array(), to: node)
             let (byteCount, checksum): (UInt64, UInt32) = try RepairFetch.head(of: part)
             response += part[12...]
             guard UInt64(response.count) >= byteCount || part.count == 12 else { continue }

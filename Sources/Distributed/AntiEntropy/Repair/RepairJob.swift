@@ -223,9 +223,9 @@ package final class RepairJob: Sendable {
     }
 
     /// Whether the pause of the whole cluster holds this repair. An operator who repairs one node means to do so now.
-    package var isPaused: Bool {
-        state.withLock { $0.report.options.isClusterWide && !$0.waiting.isEmpty } && services.isPaused()
-    }
+    package var isPaused: Bool { state.withLock { !$0.waiting.isEmpty } && isHeld }
+
+    private var isHeld: Bool { state.withLock { $0.report.options.isClusterWide } && services.isPaused() }
 
     private func waitWhilePaused() async {
         while isPaused, !cancellation.isCancelled {
@@ -266,6 +266,8 @@ package final class RepairJob: Sendable {
                 state.advance(indexes[position], to: share)
             }
         }
+        // A preview would count the differences of a range again.
+        session.isPaused = { [self] in isHeld && !strategy.isPreview }
         var differing: Set<Int> = []
         session.foundDifferences = { [self, indexes] position, differences in
             guard strategy.isPreview else { return }

@@ -107,7 +107,7 @@ final class RepairQueue {
         services.missed.keep(only: ids)
         attempts.forget(outside: (seconds - schedule.windowSeconds)...seconds)
         (due, isDueTruncated, ownCount) = ([], false, 0)
-        dueExpiry = Deadline(RepairQueue.dueLifetime, services.host.time)
+        dueExpiry = Deadline(min(RepairQueue.dueLifetime, .seconds(schedule.windowSeconds) / 16), services.host.time)
         var ownRanges: [ObjectIdentifier: [RepairTarget]] = [:]
         var (stepCount, isSettled): (Int, Bool) = (0, false)
         for table in tables {

@@ -105,10 +105,11 @@ package final class RepairReplica: Sendable {
     private func bundle(_ body: [UInt8], _ message: RepairMessageState) async throws -> [UInt8] {
         let deadline = Deadline(RepairBundle.timeSlice, host.time)
         var response = ByteWriter(capacity: 4_096)
-        for (index, request) in try RepairBundle.requests(body).enumerated() {
+        let (byteLimit, requests): (Int, [RepairBundle.Request]) = try RepairBundle.requests(body)
+        for (index, request) in requests.enumerated() {
             // The next message would flush the table again.
             let isLate: Bool = deadline.hasPassed(host.time) && !message.hasFlushed(for: request)
-            if index > 0, response.count >= RepairBundle.byteLimit || isLate { break }
+            if index > 0, response.count >= byteLimit || isLate { break }
             let reply: RepairBundle.Reply
             do { reply = .success(try await respond(request.verb, request.body, message)) } catch {
                 reply = .failure(RepairReplica.refusal(error))
@@ -233,7 +234,9 @@ package final class RepairReplica: Sendable {
         repair.wasEmpty = shards.allSatisfy { $0.sstableCount == 0 }
         return RepairMessageState.TableCut(
             extent: request.extent, repair: repair,
-            partitionCount: shards.reduce(0) { $0 &+ UInt64(clamping: $1.estimatedPartitionCount) })
+            partitionCount: shards.reduce(0) {
+                $0 &+ UInt64(clamping: max($1.estimatedPartitionCount, $1.diskByteCount / LeafGrid.partitionByteLimit))
+            })
     }
 
     /// Flushes a table if its memtables have any data in the range.

@@ -33,6 +33,8 @@ package final class RepairSession {
     private let cuts: RepairFlushTimes?
     /// Receives the index of a target, its counts since the last call, and its completed fraction, from 0 to 1.
     package var progress: (Int, RepairCounts, Double) -> Void = { _, _, _ in }
+    /// Whether to leave all open ranges to a later session. It is asked after each round.
+    var isPaused: () -> Bool = { false }
     /// Receives the index of a target and the differences of each page that has any.
     var foundDifferences: (Int, [RowDifference]) -> Void = { _, _ in }
 
@@ -48,7 +50,8 @@ package final class RepairSession {
     /// Repairs at least one range, on loop 0. Its replicas are then in sync as of the start, unless this is a preview.
     ///
     /// - Parameter ended: receives the indexes and outcomes of ranges soon after they have finished.
-    /// - Returns: the indexes of the ranges that were left for another session, because their cut had become too old.
+    /// - Returns: the indexes of the ranges that were left for another session, because their cut had become too old or
+    ///   repair was paused.
     package func run(ended: ([(index: Int, outcome: Outcome)]) async -> Void) async -> [Int] {
         let all: [RangeRepair?] = targets.enumerated().map { RangeRepair($1, index: $0) }
         await ended(all.indices.filter { all[$0] == nil }.map { ($0, .success(nil)) })
@@ -63,6 +66,7 @@ package final class RepairSession {
                 try await mark(compared)
                 open.removeAll(where: \.isCompared)
                 await ended(compared.map { ($0.index, RepairSession.outcome(of: $0)) })
+                if isPaused() { return left + open.map(\.index) }
                 guard expiry.hasPassed(time) else { continue }
                 left += open.filter { !$0.hasBegun }.map(\.index)
                 open.removeAll { !$0.hasBegun }

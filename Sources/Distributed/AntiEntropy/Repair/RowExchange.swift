@@ -169,7 +169,7 @@ struct RowExchange {
             }
             isLarge = true
             do {
-                let large = RepairFetch(messenger: channel.messenger, node: node, timeout: RepairChannel.requestTimeout)
+                let large = RepairFetch(channel: channel, node: node)
                 fetch.call.replies[index] = .success(try await large.run(fetch.request))
             } catch { fetch.page.range.fail(node, RangeRepair.describe(error)) }
         }

@@ -108,6 +108,8 @@ package final class RowHashPageWriter: @unchecked Sendable {
     package private(set) var readByteCount = 0
 
     private static let rowsPerYield = 128
+    /// Large rows would otherwise make a throttled page outlast the timeout of its request.
+    private static let readByteLimit: Int = 32 << 20
 
     /// - Parameters:
     ///   - mark: where the previous page ended.
@@ -139,6 +141,7 @@ package final class RowHashPageWriter: @unchecked Sendable {
                 if endsBefore(cursor, isRow: true) { return }
                 readByteCount += cursor.row.count
                 if let hash = try hasher.row(cursor.clustering, cursor.row) { add(cursor, hash) }
+                if hasReachedLimit { end(after: [UInt8](cursor.clustering)) }
             }
             rowsUntilYield -= 1
             if rowsUntilYield <= 0 {
@@ -182,17 +185,19 @@ package final class RowHashPageWriter: @unchecked Sendable {
         let clustering = [UInt8](cursor.clustering)
         byteCount += 20 + clustering.count
         partitions[partitions.count - 1].rows.append(RowHashPage.Row(clustering: clustering, hash: hash))
-        if byteCount >= byteLimit {
-            covered = ReadMark(
-                token: cursor.token, key: partitions[partitions.count - 1].key, clustering: clustering)
-            isFull = true
-        }
     }
+
+    private var hasReachedLimit: Bool { byteCount >= byteLimit || readByteCount >= RowHashPageWriter.readByteLimit }
 
     /// Finishes the current partition, and the page too if it is now full.
     private func endPartition() {
-        guard !isFull, byteCount >= byteLimit, let last = partitions.last else { return }
-        covered = ReadMark(token: last.token, key: last.key, clustering: nil)
+        if !isFull, hasReachedLimit { end(after: nil) }
+    }
+
+    /// Ends the page after a row of the current partition or, with nil, after that partition.
+    private func end(after clustering: [UInt8]?) {
+        guard let last = partitions.last else { return }
+        covered = ReadMark(token: last.token, key: last.key, clustering: clustering)
         isFull = true
     }
 }

@@ -149,7 +149,7 @@ public final class PeerLink: @unchecked Sendable {
         let outcome: SendOutcome = admit()
         guard outcome == .ready else {
             if outcome == .overloaded,
-                [Verb.readRange.rawValue, Verb.readRow.rawValue].contains(replyAddress.verbNumber)
+                lane == .bulk || [Verb.readRange.rawValue, Verb.readRow.rawValue].contains(replyAddress.verbNumber)
             {
                 refuseAsFull(replyAddress)
             }
@@ -159,7 +159,7 @@ public final class PeerLink: @unchecked Sendable {
         return true
     }
 
-    /// Responds that the send queue is full, so that the reader retries. The response exceeds the queue limit by a few
+    /// Responds that the send queue is full, so that the requester need not time out. The response exceeds the queue limit by a few
     /// bytes, but a congested connection reads no more requests.
     @inline(never)
     private func refuseAsFull(_ replyAddress: ReplyAddress) {

@@ -1,6 +1,9 @@
 import AdminProtocol
+import AntiEntropy
 import DataModel
 import Environment
+import NodeCore
+import NodeRuntime
 import SimulatedHost
 import Simulation
 import Testing
@@ -26,6 +29,46 @@ import Testing
             }
             try await cluster.admin(1).post("/repair/unpause", [])
             #expect(try await cluster.admin(0).operate("/repair/resume", []) { _ in }.state == .done)
+        }
+    }
+
+    @Test func aPauseHoldsTheRangesThatARepairHasBegun() throws {
+        try WriteFixture.started(settings: ["num_tokens": "1", "repair_throughput": "4KiB/s"]).run { cluster in
+            @Sendable func readByteCount() async throws -> Int? {
+                try await cluster.nodes[0].perform {
+                    $0.services.repair.current?.coordinator.reports().last?.counts.bytesRead
+                }
+            }
+            let value = String(repeating: "x", count: 1_000)
+            for id in 0..<2_000 {
+                try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (\(id), 0, '\(value)')")
+            }
+            try await cluster.admin(0).post("/repair/cluster", [.init("keyspace", "k"), .init("wait", "false")])
+            try await cluster.letTimePass(.seconds(5))
+            try await cluster.admin(2).post("/repair/pause", [])
+            try await cluster.letTimePass(.seconds(120))
+            let paused = try #require(try await readByteCount())
+            try await cluster.letTimePass(.seconds(120))
+            #expect(try await readByteCount() == paused)
+            try await cluster.admin(2).post("/repair/unpause", [])
+            try await cluster.waitUntil("the repair has completed", within: 900) {
+                try await cluster.nodes[0].perform { $0.services.repair.current?.coordinator.reports().last?.state }
+                    == .completed
+            }
+            #expect(try #require(try await readByteCount()) > paused)
+        }
+    }
+
+    @Test func noRangeBecomesOverdueInAShortWindow() throws {
+        try WriteFixture.started(settings: ["continuous_repair": "true", "continuous_repair_window": "40s"]).run {
+            cluster in
+            try await cluster.letTimePass(.seconds(80))
+            for _ in 0..<20 {
+                try await cluster.letTimePass(.seconds(7))
+                let status = try await cluster.admin(0).get(
+                    "/repair/tables", [.init("keyspace", "k")], as: Document.self)
+                #expect(status.json["tables"].elements.map { $0["overdue"] } == [.integer(0)])
+            }
         }
     }
 
