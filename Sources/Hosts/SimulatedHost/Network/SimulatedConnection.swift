@@ -14,6 +14,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     let remoteMachine: Int
     /// The other end. Nil once this end is closed.
     var peer: SimulatedConnection?
+    /// Whether the network has been told to forget this end.
+    var isRemoved: Bool = false
 
     private unowned let world: SimulatedWorld
     private let lane: Lane

@@ -48,8 +48,10 @@ package final class SimulatedNetwork: @unchecked Sendable {
     private var interfaces: [MachineInterface] = []
     private var links: [Direction: LinkBehavior] = [:]
     private var cuts: Set<Direction> = []
-    /// Both ends of all open connections, in creation order.
-    private var connections: [SimulatedConnection] = []
+    /// Both ends of all connections, in creation order. Closed ones are removed in groups, because a large cluster
+    /// closes tens of thousands at once.
+    private var ends: [SimulatedConnection] = []
+    private var closedCount: Int = 0
     /// Connection ends whose peer lost power. They are reset when that machine restarts.
     private var orphanedEnds: [(machine: Int, end: SimulatedConnection)] = []
 
@@ -146,12 +148,24 @@ package final class SimulatedNetwork: @unchecked Sendable {
     }
 
     func add(_ connection: SimulatedConnection) {
-        connections.append(connection)
+        ends.append(connection)
     }
 
     func remove(_ connection: SimulatedConnection) {
-        connections.removeAll { $0 === connection }
-        orphanedEnds.removeAll { $0.end === connection }
+        connection.isRemoved = true
+        closedCount += 1
+        if closedCount > ends.count / 256 { removeClosedEnds() }
+    }
+
+    private var connections: [SimulatedConnection] {
+        removeClosedEnds()
+        return ends
+    }
+
+    private func removeClosedEnds() {
+        if exchange(&closedCount, with: 0) == 0 { return }
+        ends.removeAll(where: \.isRemoved)
+        orphanedEnds.removeAll(where: \.end.isRemoved)
     }
 
     /// Closes all connections of a process that has ended. The peers get a reset unless `silently` is set.
@@ -168,6 +182,7 @@ package final class SimulatedNetwork: @unchecked Sendable {
 
     /// Resets the connections that the restarted machine's previous process left open.
     func processStarted(on machine: Int) {
+        removeClosedEnds()
         for orphan in orphanedEnds where orphan.machine == machine { orphan.end.resetLater() }
         orphanedEnds.removeAll { $0.machine == machine }
     }
