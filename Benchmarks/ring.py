@@ -4,9 +4,7 @@ Three nodes with 512 tokens each have as many ranges as 96 nodes with 16. Prints
 reads through node 3 and the CPU use of all nodes: when quiet, during schema changes, and after node 3 was killed.
 """
 
-import contextlib
 import json
-import subprocess
 import sys
 import threading
 import time
@@ -55,20 +53,6 @@ def change_schema(ended: threading.Event) -> None:
         )
 
 
-def crash(nodes: Cluster) -> None:
-    """Kills node 3, and returns when it serves clients again."""
-    nodes.processes[2].kill()
-    nodes.processes[2].wait()
-    with open(nodes.folder / "log", "ab") as log:
-        nodes.processes[2] = subprocess.Popen(nodes.processes[2].args, stdout=log, stderr=log)
-    while nodes.processes[2].poll() is None:
-        with contextlib.suppress(OSError):
-            Link(3)
-            return
-        time.sleep(0.05)
-    sys.exit((nodes.folder / "log").read_text())
-
-
 def main() -> None:
     """Runs the three phases."""
     with cluster(sys.argv[1], 3, ["num_tokens=512"]) as nodes:
@@ -82,7 +66,9 @@ def main() -> None:
         measure(nodes, "schema changes", quiet)
         ended.set()
         changes.join()
-        crash(nodes)
+        nodes.kill(3)
+        nodes.restart(3)
+        nodes.wait(3)
         measure(nodes, "after a kill", quiet)
 
 

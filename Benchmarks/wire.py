@@ -10,6 +10,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
+from typing import cast
 
 QUORUM: int = 4
 OVERLOADED: int = 0x1001
@@ -137,6 +138,36 @@ class Cluster:
         self.folder: pathlib.Path = folder
         self.processes: list[subprocess.Popen[bytes]] = []
 
+    def launch(self, command: list[str]) -> subprocess.Popen[bytes]:
+        """Starts a process whose output goes to the cluster's log."""
+        with open(self.folder / "log", "ab") as log:
+            return subprocess.Popen(command, stdout=log, stderr=log)
+
+    def add(self, martlet: list[str], settings: list[str]) -> None:
+        """Starts the next node, and does not wait for it."""
+        index: int = len(self.processes) + 1
+        command: list[str] = [*martlet, "node", "--data-dir", f"{self.folder}/{index}", "--listen", f"127.0.0.{index}"]
+        command += ["--seeds", "127.0.0.1", *[word for setting in settings for word in ("--set", setting)]]
+        self.processes.append(self.launch(command))
+
+    def kill(self, index: int) -> None:
+        """Kills the node at 127.0.0.`index`."""
+        self.processes[index - 1].kill()
+        self.processes[index - 1].wait()
+
+    def restart(self, index: int) -> None:
+        """Starts a killed node again, and does not wait for it."""
+        self.processes[index - 1] = self.launch(cast(list[str], self.processes[index - 1].args))
+
+    def wait(self, index: int) -> None:
+        """Returns when a node serves clients."""
+        while True:
+            assert self.processes[index - 1].poll() is None, (self.folder / "log").read_text()
+            with contextlib.suppress(OSError):
+                Link(index)
+                return
+            time.sleep(0.05)
+
     def links(self, count: int) -> list[Link]:
         """Connects to the nodes in turn."""
         return [Link(1 + index % len(self.processes)) for index in range(count)]
@@ -169,23 +200,8 @@ def cluster(martlet: str, count: int, settings: list[str], parent: str | None = 
         nodes: Cluster = Cluster(pathlib.Path(folder))
         try:
             for index in range(1, count + 1):
-                command: list[str] = [
-                    martlet,
-                    "node",
-                    "--data-dir",
-                    f"{folder}/{index}",
-                    "--listen",
-                    f"127.0.0.{index}",
-                ]
-                command += ["--seeds", "127.0.0.1", *[word for setting in settings for word in ("--set", setting)]]
-                with open(f"{folder}/log", "ab") as log:
-                    nodes.processes.append(subprocess.Popen(command, stdout=log, stderr=log))
-                while True:
-                    assert nodes.processes[-1].poll() is None, (nodes.folder / "log").read_text()
-                    with contextlib.suppress(OSError):
-                        Link(index)
-                        break
-                    time.sleep(0.05)
+                nodes.add([martlet], settings)
+                nodes.wait(index)
             yield nodes
         finally:
             for process in nodes.processes:
