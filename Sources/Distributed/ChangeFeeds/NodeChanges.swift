@@ -11,8 +11,6 @@ import Synchronization
 package final class NodeChanges: Sendable {
     private struct State {
         var feeds: [(base: TableDefinition, log: TableDefinition)] = []
-        /// Runs only while there are feeds.
-        var expiry: (any BackgroundWork)?
         var isStopped: Bool = false
         /// The tables that have had a warning in one minute of the monotonic clock.
         var warned: (minute: UInt64, tables: Set<UUID>) = (0, [])
@@ -23,6 +21,7 @@ package final class NodeChanges: Sendable {
     private let gaps: GapKeeper
     private let polls: FeedPolls = FeedPolls()
     private let log: Logger
+    private let tasks: TaskSet
     private let state: Mutex<State> = Mutex(State())
 
     private static let expiryPeriod: Duration = .seconds(2)
@@ -30,7 +29,7 @@ package final class NodeChanges: Sendable {
 
     /// - Parameter directory: where closed and expired times are stored.
     package init(_ node: NodeCoordination, directory: String, log: Logger) {
-        (self.node, self.log) = (node, log)
+        (self.node, self.log, self.tasks) = (node, log, TaskSet(node.services.host))
         ledger = ChangeLedger(node, directory: directory)
         gaps = GapKeeper(node, ledger.clock.gaps, directory: directory)
     }
@@ -89,13 +88,11 @@ package final class NodeChanges: Sendable {
     }
 
     package func follow(_ schema: Schema) {
-        let host: Host = node.services.host
         state.withLock { state in
             state.feeds = schema.changeFeeds
             polls.keep(only: Set(state.feeds.map(\.log.id)))
-            if state.feeds.isEmpty { state.expiry.take()?.cancel() }
-            guard state.expiry == nil, !state.feeds.isEmpty, !state.isStopped else { return }
-            state.expiry = host.background.run("expire changes", on: host.loops[0]) { [self] in await runExpiryLoop() }
+            if state.feeds.isEmpty { return tasks.cancel { _ in true } }
+            tasks.start("expire changes") { await self.runExpiryLoop() }
         }
     }
 
@@ -163,10 +160,8 @@ package final class NodeChanges: Sendable {
     }
 
     package func stop() {
-        state.withLock { state in
-            state.isStopped = true
-            state.expiry.take()?.cancel()
-        }
+        state.withLock { $0.isStopped = true }
+        tasks.close()
     }
 
     private var truncations: FeedTruncations { FeedTruncations(node: node, ledger: ledger, log: log) }

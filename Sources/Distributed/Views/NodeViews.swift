@@ -27,9 +27,6 @@ package final class NodeViews: @unchecked Sendable {
     private let checker: ViewChecker
     private let checkRecords: CheckRecords
     private let suspectChecker: SuspectChecker
-    private var replaying: [any BackgroundWork] = []
-    /// Runs only while there are views.
-    private var ticker: (any BackgroundWork)?
 
     private static let tick: Duration = .seconds(2)
 
@@ -80,8 +77,7 @@ package final class NodeViews: @unchecked Sendable {
     package func follow(_ metadata: ClusterMetadata) async {
         await loop.value { [self] in
             for entry in registry.update(metadata) {
-                builder.cancel(entry)
-                watcher.cancel(entry)
+                registry.tasks.cancel { $0 == "\(entry.id)" }
                 records.drop(entry.build)
             }
             checker.triggers.collect()
@@ -177,13 +173,7 @@ package final class NodeViews: @unchecked Sendable {
         await node.services.host.background.run("stop view maintenance", on: loop) { [self] in
             checker.triggers.collect()
             registry.isStopped = true
-            suspectChecker.cancel()
-            ticker?.cancel()
-            for work in replaying { work.cancel() }
-            for entry in registry.entries {
-                builder.cancel(entry)
-                watcher.cancel(entry)
-            }
+            registry.tasks.close()
             records.writeStatus = nil
             if registry.hasStarted, await checkRecords.save(isFinal: true) { await records.save(isFinal: true) }
         }.wait()
@@ -196,8 +186,9 @@ package final class NodeViews: @unchecked Sendable {
     }
 
     private func replay() {
-        replaying = zip(node.replica.shards, writers).map { shard, writer in
-            shard.host.background.run("replay view updates", on: shard.store.loop) { [self] in
+        for (index, writer) in writers.enumerated() {
+            registry.tasks.start("replay view updates", key: "\(index)", on: node.replica.shards[index].store.loop) {
+                [self] in
                 do { try await writer.delivery.replay { writer.noteMissed($0.span.bytes) } } catch {
                     if Task.isCancelled { return }
                     registry.log.warning(
@@ -224,11 +215,8 @@ package final class NodeViews: @unchecked Sendable {
         builder.start()
         watcher.start()
         if records.hasDropped { records.publish() }
-        guard ticker == nil else { return }
-        ticker = registry.host.background.run("maintain views", on: loop) { [self] in
-            defer { ticker = nil }
-            while hasWork {
-                guard await registry.host.time.tick(NodeViews.tick) else { return }
+        registry.tasks.start("maintain views") { [self] in
+            while hasWork, await registry.host.time.tick(NodeViews.tick) {
                 checker.triggers.collect()
                 checker.start()
                 suspectChecker.start()

@@ -50,12 +50,14 @@ final class ViewRegistry: @unchecked Sendable {
     private(set) var metadata: ClusterMetadata?
     let suspects: SuspectLogs
     let checkThrottle: ByteThrottle
+    /// The key of a task that works on one view is that view's ID.
+    let tasks: TaskSet
     var hasStarted: Bool = false
     var isStopped: Bool = false
     private var lastInstant: Int64 = 0
 
     init(_ node: NodeCoordination, writers: [ViewWriter], suspects: SuspectLogs, log: Logger) {
-        self.suspects = suspects
+        (self.suspects, self.tasks) = (suspects, TaskSet(node.services.host))
         checkThrottle = ByteThrottle(bytesPerSecond: 0, pacing: .bursty, time: node.services.host.time)
         (self.node, self.writers, self.log) = (node, writers, log)
     }

@@ -34,27 +34,19 @@ extension TimeSource {
         return true
     }
 
-    /// Checks a condition until it holds. Returns false if the time has run out or the task is canceled.
-    package func poll(within limit: Duration, _ delays: Backoff, until isMet: () async -> Bool) async -> Bool {
+    /// Checks a condition until it holds. Returns false if the time has run out.
+    ///
+    /// - Parameter longest: lets the interval grow to this.
+    @discardableResult
+    package func poll(
+        every interval: Duration, to longest: Duration? = nil, within limit: Duration, until isMet: () async -> Bool
+    ) async throws(CancellationError) -> Bool {
         let deadline = Deadline(limit, self)
-        var backoff: Backoff = delays
+        var backoff = Backoff(from: interval, to: longest ?? interval)
         while await !isMet() {
-            guard !deadline.hasPassed(self), await tick(backoff.next()) else { return false }
+            if deadline.hasPassed(self) { return false }
+            try await backoff.sleep(self)
         }
         return true
-    }
-}
-
-extension Host {
-    /// Runs `step` on loop 0 after each `interval`, until the work is canceled or the node stops.
-    @discardableResult
-    package func periodically(
-        _ name: StaticString, every interval: Duration, _ step: @escaping @Sendable () async -> Void
-    )
-        -> any BackgroundWork
-    {
-        background.run(name, on: loops[0]) { [time] in
-            while await time.tick(interval) { await step() }
-        }
     }
 }

@@ -109,17 +109,15 @@ package final class AdminPort: NodeManagement {
         try await administration.started(services, logs)
     }
 
-    package func beginHistory(of services: Node.Services) -> any BackgroundWork {
-        HistoryRecorder(services, store: administration.history, sampler: administration.sampler).begin()
+    package func startHistory(of services: Node.Services, in tasks: TaskSet) {
+        HistoryRecorder(services, store: administration.history, sampler: administration.sampler).start(in: tasks)
     }
 
     package func schemaChanged(_ change: SchemaChange) {
         administration.history.note(change)
     }
 
-    package func beginMaintenance(on host: Host) -> any BackgroundWork {
-        administration.snapshots.startSnapshotExpiry(host)
-    }
+    package func expireSnapshots(on host: Host) async { await administration.snapshots.expire(on: host) }
 
     package func nodeWillStop() {
         administration.nodeWillStop()

@@ -4,7 +4,6 @@ import DataModel
 import Environment
 package import Primitives
 package import Storage
-import Synchronization
 
 /// The entry point for backup and restore on one node, used by statements and admin routes. Safe to use from any loop.
 ///
@@ -17,14 +16,14 @@ package final class BackupService: Sendable {
     private let visibility: RestoreVisibility
     package let archiver: Archiver
     package let restorable: RestorableTimes = RestorableTimes()
-    private let supervisorTask: Mutex<(any BackgroundWork)?> = Mutex(nil)
+    private let tasks: TaskSet
 
     private static let maximumScheduleCount: Int = 100
 
     /// - Parameter directory: the node's metadata directory.
     package init(_ context: BackupContext, directory: String) {
         self.archiver = Archiver(context, directory: directory)
-        self.context = context
+        (self.context, self.tasks) = (context, TaskSet(context.host))
         self.supervisor = JobSupervisor(context)
         self.visibility = RestoreVisibility(context: context)
     }
@@ -43,28 +42,21 @@ package final class BackupService: Sendable {
             try await visibility.answer(Array(message.body.dropFirst(16)), message.sender)
             return supervisor.progress(of: id).bytes
         }
-        let watch: any BackgroundWork = host.background.run("watch the archives", on: host.loops[0]) { [self] in
+        tasks.start("watch the archives") { [self] in
             await archiver.beginUploads()
             await ArchiveGapWatch.run(context, restorable)
         }
-        let work: any BackgroundWork = host.background.run("supervise backup jobs", on: host.loops[0]) { [context] in
+        tasks.start("supervise backup jobs") { [context] in
             while await host.time.tick(.seconds(1)) {
                 await supervisor.round()
                 await context.staging.cleanUp(context)
             }
-            watch.cancel()
             await supervisor.stop()
-            await watch.wait()
         }
-        supervisorTask.withLock { $0 = work }
     }
 
     /// Leaves this node's jobs to be resumed by other nodes, or after its restart.
-    package func stop() async {
-        let work: (any BackgroundWork)? = supervisorTask.withLock { $0.take() }
-        work?.cancel()
-        await work?.wait()
-    }
+    package func stop() async { await tasks.stop() }
 
     // MARK: Jobs
 
@@ -119,7 +111,7 @@ package final class BackupService: Sendable {
                 job.outcome.warnings += warnings
                 return job
             }
-            guard supervisorTask.withLock({ $0 != nil }) else {
+            guard tasks.count > 0, !tasks.isClosed else {
                 throw BackupError.unavailable("The node is stopping. Job \(id) goes on; see SHOW BACKUP JOBS.")
             }
             try await check()
@@ -138,9 +130,8 @@ package final class BackupService: Sendable {
                 keyspace.views(of:)
             ).map(\.id)
         }
-        for _ in 0..<(views.isEmpty ? 0 : 300) {
-            guard await store.loop.value({ views.contains { store.table($0)?.isUnbuiltView == true } }) else { return }
-            try await context.host.time.sleep(for: .milliseconds(100))
+        try await context.host.time.poll(every: .milliseconds(100), within: .seconds(30)) {
+            await store.loop.value { !views.contains { store.table($0)?.isUnbuiltView == true } }
         }
     }
 

@@ -78,7 +78,6 @@ package final class ContinuousRepair: @unchecked Sendable {
         var counters = Counters()
         var running: [UUID: [RingRange]] = [:]
         var cancellation: RepairCancellation?
-        var work: [any BackgroundWork] = []
     }
 
     /// The response to a report of missed writes if this node would not repair them.
@@ -94,6 +93,7 @@ package final class ContinuousRepair: @unchecked Sendable {
     package let windowSeconds: Int64
     private let tick: Duration
     private let shared: Mutex<Shared>
+    private let tasks: TaskSet
     private let cuts = RepairFlushTimes()
     private let attempts = RepairAttempts()
     private let reports: MissedReports
@@ -103,7 +103,7 @@ package final class ContinuousRepair: @unchecked Sendable {
     private var lastScheduled: (nanoseconds: UInt64, rangeCount: Int) = (0, 0)
 
     package init(_ services: Services, _ options: Options = Options()) {
-        self.services = services
+        (self.services, self.tasks) = (services, TaskSet(services.host))
         self.startedAtSeconds = services.host.time.wallSeconds
         self.windowSeconds = max(1, options.window.components.seconds)
         self.tick = options.tick
@@ -115,18 +115,14 @@ package final class ContinuousRepair: @unchecked Sendable {
 
     /// Starts the background tasks. Called once, after the node has loaded its schema.
     package func start() {
-        let host: Host = services.host
-        let started: [any BackgroundWork] = [
-            host.periodically("report missed writes", every: tick * 0.8) { [self] in await report() },
-            host.background.run("continuous repair", on: host.loops[0]) { [self] in await run() },
-        ]
-        shared.withLock { $0.work = started }
+        tasks.periodically("report missed writes", every: tick * 0.8) { await self.report() }
+        tasks.start("continuous repair") { await self.run() }
     }
 
     /// Stops the tasks without waiting for outstanding requests, because slow peers must not delay the shutdown.
     package func stop() async {
         setEnabled(false)
-        for work in shared.withLock(\.work) { work.cancel() }
+        tasks.close()
         await save()
     }
 
@@ -141,10 +137,9 @@ package final class ContinuousRepair: @unchecked Sendable {
     package var counters: Counters { shared.withLock(\.counters) }
     var running: [UUID: [RingRange]] { shared.withLock(\.running) }
 
-    /// Nil while there is no topology or repair is off. The topology is read even then: that keeps the watermarks in
-    /// step with the ring.
+    /// Nil while there is no topology. Reading it keeps the watermarks in step with the ring, also while repair is off.
     private var queue: RepairQueue? {
-        guard let topology = services.topology(), isEnabled else { return nil }
+        guard let topology = services.topology() else { return nil }
         if lastQueue?.ring.topology !== topology { lastQueue = RepairQueue(topology, services, attempts) }
         return lastQueue
     }
@@ -152,11 +147,15 @@ package final class ContinuousRepair: @unchecked Sendable {
     /// Handles another node's report of missed writes. On loop 0.
     package func receiveMissed(_ body: [UInt8]) async throws -> [UInt8] {
         guard let queue else { throw ContinuousRepair.notRunning }
-        return try await reports.receive(body, queue.ring)
+        let verified: [UInt8] = try await reports.receive(body, queue.ring)
+        // A manual repair clears the sender's marks too. The refusal follows with its next report.
+        if !isEnabled, verified.isEmpty { throw ContinuousRepair.notRunning }
+        return verified
     }
 
+    /// Reports also while repair is off or paused, so that marks outlive this node and end with a manual repair.
     private func report() async {
-        if services.policy().isPaused { return shared.withLock { $0.cancellation?.cancel() } }
+        if services.policy().isPaused { shared.withLock { $0.cancellation?.cancel() } }
         if let queue, !services.missed.isEmpty { await reports.send(queue.ring) }
     }
 
@@ -187,7 +186,7 @@ package final class ContinuousRepair: @unchecked Sendable {
                 await save(isPeriodic: true)
                 lastQueue?.reviewMissed()
             }
-            guard let queue, !services.policy().isPaused else { continue }
+            guard let queue, isEnabled, !services.policy().isPaused else { continue }
             // Missed ranges may never run out, so scheduled ranges get a turn after each session.
             let missed: [RepairTarget] = await queue.takeMissed(rangeCount, isOwn: reports.standsIn)
             if !missed.isEmpty {
@@ -208,7 +207,7 @@ package final class ContinuousRepair: @unchecked Sendable {
         do { try await queue.refillDue(schedule, startedAtSeconds: startedAtSeconds) } catch { return nil }
         let gap: Double = schedule.gapSeconds(candidateCount: queue.ownCount)
         let elapsed = Double(time.monotonicNanoseconds &- lastScheduled.nanoseconds) / 1e9
-        guard self.queue === queue, !services.policy().isPaused else { return nil }
+        guard self.queue === queue, isEnabled, !services.policy().isPaused else { return nil }
         let remaining: Double = gap * Double(lastScheduled.rangeCount) - elapsed
         if remaining > 0.001 { return .seconds(remaining) }
         let share: Double = min(ContinuousRepair.sessionSeconds, Double(windowSeconds) / 16) / gap

@@ -20,7 +20,7 @@ package final class ImportHold: Sendable {
     private let peers: @Sendable () -> [NodeID]
     /// When each peer last confirmed its lease, on the monotonic clock.
     private let confirmed = Mutex<[NodeID: UInt64]>([:])
-    private let renewal = Mutex<(any BackgroundWork)?>(nil)
+    private let renewal: TaskSet
 
     /// - Parameter peers: the other nodes that are up and may receive rows of the import.
     package init(
@@ -31,7 +31,7 @@ package final class ImportHold: Sendable {
         self.id = .version4(high: host.entropy.next(), low: host.entropy.next())
         self.watermarks = watermarks
         self.messenger = messenger
-        self.host = host
+        (self.host, self.renewal) = (host, TaskSet(host))
         self.peers = peers
     }
 
@@ -47,13 +47,7 @@ package final class ImportHold: Sendable {
             throw error
         }
         await renew()
-        let work: any BackgroundWork = host.background.run("renew import leases", on: host.loops[0]) { [self] in
-            while !Task.isCancelled {
-                guard await host.time.tick(ImportHold.tick) else { return }
-                await renew()
-            }
-        }
-        renewal.withLock { $0 = work }
+        renewal.periodically("renew import leases", every: ImportHold.tick) { await self.renew() }
     }
 
     /// Releases the tables of an import. Repairs and rows are dated in whole seconds, so it waits until a repair's cut cannot
@@ -66,9 +60,7 @@ package final class ImportHold: Sendable {
 
     /// Releases the table. If a peer misses the release, its lease expires.
     package func end() async {
-        let work: (any BackgroundWork)? = renewal.withLock { $0 }
-        work?.cancel()
-        await work?.wait()
+        await renewal.stop()
         watermarks.holds.noteImportEnd(of: table, atSeconds: host.time.wallSeconds)
         watermarks.holds.end(table)
         _ = await send(isHeld: false, to: peers())

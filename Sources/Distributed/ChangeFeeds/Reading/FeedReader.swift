@@ -80,7 +80,7 @@ package struct FeedReader {
             try await willRead()
             return try await readSnapshot(into: page)
         }
-        var pollInterval: Duration = .milliseconds(5)
+        var backoff = Backoff(from: .milliseconds(5), to: FeedReader.maximumPollInterval)
         while true {
             if stopsWaiting() { deadline = now }
             let (seen, next): (ChangeRecord.History, Int64) = (page.position.history, page.position.nextTime)
@@ -95,12 +95,12 @@ package struct FeedReader {
             willWait()
             var polled: FeedStatus?
             while polled == nil {
+                let pollInterval: Duration = backoff.next()
                 try await time.sleep(for: max(.zero, min(pollInterval, deadline - now)))
                 let hasEvent: Bool = exchange(&eventCount, with: try feed().eventCount) != eventCount
                 polled =
                     hasEvent || now >= deadline || stopsWaiting()
                     ? try await fetchStatus() : try await poll(interval: pollInterval)
-                pollInterval = min(pollInterval * 2, FeedReader.maximumPollInterval)
             }
             status = polled ?? status
         }

@@ -60,7 +60,7 @@ package final class BatchLog: Sendable {
     private let tables: TableLookup
     private let truncatedAt: @Sendable (UUID) -> Int64?
     private let shared = Mutex(Shared())
-    private let work = Mutex<(any BackgroundWork)?>(nil)
+    private let tasks: TaskSet
 
     /// - Parameters:
     ///   - tables: looks up tables. It must cover the whole schema by the time `start` is called.
@@ -74,7 +74,7 @@ package final class BatchLog: Sendable {
         self.node = node
         self.writes = writes
         self.clock = clock
-        self.host = host
+        (self.host, self.tasks) = (host, TaskSet(host))
         self.options = options
         self.tables = tables
         self.truncatedAt = truncatedAt
@@ -85,21 +85,16 @@ package final class BatchLog: Sendable {
 
     /// Starts replaying stale batches, including those from before a restart. Call once, after the schema is loaded.
     package func start() {
-        let started: any BackgroundWork = host.background.run("batch log", on: host.loops[0]) { [self] in
+        tasks.start("batch log") { [self] in
             var unread: [Int] = await findStored(on: Array(node.shards.indices))
             while await host.time.tick(options.period) {
                 unread = await findStored(on: unread)
                 await replay()
             }
         }
-        work.withLock { $0 = started }
     }
 
-    package func stop() async {
-        let running: (any BackgroundWork)? = work.withLock { $0 }
-        running?.cancel()
-        await running?.wait()
-    }
+    package func stop() async { await tasks.stop() }
 
     /// Implements `nodetool setbatchlogreplaythrottle`; 0 means no limit.
     package func setThrottle(bytesPerSecond: Int) {

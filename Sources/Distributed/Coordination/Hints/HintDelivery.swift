@@ -36,7 +36,7 @@ package final class HintDelivery: @unchecked Sendable {
     private let messenger: any Messenger
     private let liveness: Liveness
     private let time: any TimeSource
-    private let host: Host
+    private let background: any Background
     private let loop: any Loop
     private let tableExists: @Sendable (UUID) -> Bool
     private let truncatedAt: @Sendable (UUID) -> Int64?
@@ -44,7 +44,8 @@ package final class HintDelivery: @unchecked Sendable {
     private let missed: MissedWrites?
     private let clock: DataClock?
 
-    private var sessions: [NodeID: Job] = [:]
+    /// By the ID of the replica.
+    private let sessions: TaskSet
     private var isRunning = false
     private var isPaused = false
     /// The node that takes over the hints for replicas that are down.
@@ -73,7 +74,7 @@ package final class HintDelivery: @unchecked Sendable {
         self.messenger = messenger
         self.liveness = liveness
         self.time = host.time
-        self.host = host
+        (self.background, self.sessions) = (host.background, TaskSet(host))
         self.loop = host.loops[0]
         self.tableExists = tableExists
         self.truncatedAt = truncatedAt
@@ -94,13 +95,8 @@ package final class HintDelivery: @unchecked Sendable {
 
     /// Stops all sessions. Each waits for its batches in flight.
     package func stop() async {
-        let ending: [any BackgroundWork] = await loop.value { [self] in
-            isRunning = false
-            let ending: [any BackgroundWork] = sessions.sorted { $0.key < $1.key }.map(\.value)
-            for session in ending { session.cancel() }
-            return ending
-        }
-        for session in ending { await session.wait() }
+        await loop.value { [self] in isRunning = false }
+        await sessions.stop()
     }
 
     // MARK: Settings and statistics
@@ -166,8 +162,8 @@ package final class HintDelivery: @unchecked Sendable {
     private func startSessions() {
         for replicaFiles in store.sortedReplicaFiles where !replicaFiles.files.isEmpty {
             let id: NodeID = replicaFiles.target.id
-            guard sessions[id] == nil, mayDeliver(to: id) else { continue }
-            sessions[id] = host.startJob("hint delivery", of: id.description) { [self] job in
+            guard sessions.job("\(id)") == nil, mayDeliver(to: id) else { continue }
+            sessions.startJob("hint delivery", of: "\(id)", key: "\(id)") { [self] job in
                 let total: Int = replicaFiles.files.reduce(0) { $0 + $1.byteCount - $1.deliveredOffset }
                 job.measure { [self] in
                     await loop.value {
@@ -175,7 +171,6 @@ package final class HintDelivery: @unchecked Sendable {
                     }
                 }
                 await deliverAll(replicaFiles)
-                sessions[id] = nil
             }
         }
     }
@@ -375,7 +370,7 @@ package final class HintDelivery: @unchecked Sendable {
         let bytes: [UInt8] = HintBatch(target: redirect(of: id) ?? id, hints: hints).bytes
         let timeout: Duration = store.options.batchTimeout
         let receiver: NodeID = receiver(of: id) ?? id
-        inFlight.work = host.background.run("hint batch", on: loop) { [self] in
+        inFlight.work = background.run("hint batch", on: loop) { [self] in
             let start: UInt64 = time.monotonicNanoseconds
             defer { inFlight.duration = .nanoseconds(time.monotonicNanoseconds &- start) }
             do throws(MessageFailure) {
@@ -386,7 +381,7 @@ package final class HintDelivery: @unchecked Sendable {
                 counters.delivered += hints.count - malformedCount
             } catch {
                 if error == .timedOut(receiver) { counters.timedOutBatches += 1 } else { counters.failedBatches += 1 }
-                sessions[id]?.note(error: "\(error)")
+                sessions.job("\(id)")?.note(error: "\(error)")
             }
         }
         return inFlight

@@ -75,10 +75,24 @@ extension HintStore {
         }
     }
 
+    /// Stores the inventory after a table was added, unless that is already due. On loop 0.
+    func listTables() async {
+        if hasMarkerFile, !exchange(&isInventoryDue, with: true) { await storeInventory(isClosed: false) }
+    }
+
+    /// Records a clean shutdown, unless the next start has to learn from the marker file that writes were missed.
+    func markClosed() async {
+        guard hasMarkerFile, counters.lost == 0, await saveMarks() else { return }
+        await storeInventory(isClosed: true)
+        await removeFile(unwrittenPath)
+    }
+
     /// Forgets the tables without recent writes, unless hints are pending. On loop 0.
     func forgetQuietTables() async {
         let isIdle: Bool = await backlog().isEmpty && unopened.isEmpty
-        if isIdle, coordinated.rotate() || hasEarlierFiles { (hasEarlierFiles, isInventoryDue) = (false, true) }
+        if isIdle, await saveMarks(), coordinated.rotate() || hasEarlierFiles {
+            (hasEarlierFiles, isInventoryDue) = (false, true)
+        }
         if isInventoryDue, hasMarkerFile { await storeInventory(isClosed: false) }
     }
 

@@ -97,19 +97,25 @@ package final class HintStore: @unchecked Sendable {
     let inventoryGate = SerialGate()
     var isInventoryDue: Bool = false
     var isInventoryClosed: Bool = false
-    private var forgetting: (any BackgroundWork)?
+    private let tasks: TaskSet
+    /// Makes the marks of missed writes durable, on loop 0. Until it succeeds, the inventory stands in for them.
+    let saveMarks: @Sendable () async -> Bool
     /// Called on loop 0 after a flush.
     var flushed: @Sendable () -> Void = {}
 
     private static let retryNanoseconds: UInt64 = 10_000_000_000
 
-    private init(host: Host, options: HintOptions, report: @escaping @Sendable (HintProblem) -> Void) {
-        self.options = options
+    private init(
+        host: Host, options: HintOptions, saveMarks: @escaping @Sendable () async -> Bool,
+        report: @escaping @Sendable (HintProblem) -> Void
+    ) {
+        (self.options, self.saveMarks) = (options, saveMarks)
         self.disk = host.disk
         self.keys = host.keys
         self.entropy = host.entropy
         self.time = host.time
         self.background = host.background
+        self.tasks = TaskSet(host)
         self.loops = host.loops
         self.report = report
         self.buffers = host.loops.map { [coordinated] _ in HintBuffer(coordinated) }
@@ -121,19 +127,17 @@ package final class HintStore: @unchecked Sendable {
 
     /// Loads the existing hint files and starts accepting hints. On loop 0.
     package static func open(
-        host: Host, options: HintOptions, report: @escaping @Sendable (HintProblem) -> Void = { _ in }
+        host: Host, options: HintOptions, report: @escaping @Sendable (HintProblem) -> Void = { _ in },
+        saveMarks: @escaping @Sendable () async -> Bool = { true }
     ) async throws(DiskError) -> HintStore {
-        let store = HintStore(host: host, options: options, report: report)
+        let store = HintStore(host: host, options: options, saveMarks: saveMarks, report: report)
         try await store.findFiles()
         store.work = host.background.run("hints", on: host.loops[0]) { [weak store] in await store?.run() }
-        store.forgetting = host.periodically("forget quiet tables", every: options.quietPeriod) { [weak store] in
+        store.tasks.periodically("forget quiet tables", every: options.quietPeriod) { [weak store] in
             await store?.forgetQuietTables()
         }
         store.coordinated.onAdded { [weak store] in
-            host.background.run("list coordinated tables", on: host.loops[0]) { [store] in
-                guard let store, store.hasMarkerFile, !exchange(&store.isInventoryDue, with: true) else { return }
-                await store.storeInventory(isClosed: false)
-            }
+            host.background.run("list coordinated tables", on: host.loops[0]) { [store] in await store?.listTables() }
         }
         return store
     }
@@ -141,13 +145,10 @@ package final class HintStore: @unchecked Sendable {
     /// Flushes the buffers and stops accepting hints.
     package func close() async {
         guard !isClosed.exchange(true, ordering: .acquiringAndReleasing) else { return }
-        forgetting?.cancel()
+        tasks.close()
         await onLoop { [self] in flushSignal.signal() }
         await work?.wait()
-        // If hints were lost, keep the marker file, so that the next start knows about the missed writes.
-        guard hasMarkerFile, counters.lost == 0 else { return }
-        await background.run("list hints", on: loops[0]) { [self] in await storeInventory(isClosed: true) }.wait()
-        await removeFile(unwrittenPath)
+        await background.run("list hints", on: loops[0]) { [self] in await markClosed() }.wait()
     }
 
     // MARK: Accepting hints

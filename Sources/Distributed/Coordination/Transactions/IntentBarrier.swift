@@ -25,7 +25,7 @@ package final class IntentBarrier: Sendable {
     package struct Lease: Sendable {
         fileprivate let id: UInt64
         fileprivate let nodes: [NodeID]
-        fileprivate let renewal: any BackgroundWork
+        fileprivate let renewal: TaskSet
         /// The members that may still have open transactions in the tables.
         fileprivate(set) var failures: [(member: Member, error: any Error)] = []
 
@@ -70,7 +70,8 @@ package final class IntentBarrier: Sendable {
         }
         if members.isEmpty { return nil }
         let id: UInt64 = host.entropy.next()
-        let renewal: any BackgroundWork = host.periodically("renew a fence", every: .seconds(1)) { [self] in
+        let renewal = TaskSet(host)
+        renewal.periodically("renew a fence", every: .seconds(1)) { [self] in
             for member in members { messenger.send(.intentFence, IntentBarrier.request(.renew, id), to: member.id) }
         }
         var lease: Lease = Lease(id: id, nodes: members.map(\.id), renewal: renewal)
@@ -87,7 +88,7 @@ package final class IntentBarrier: Sendable {
 
     package func lift(_ lease: Lease?) {
         guard let lease else { return }
-        lease.renewal.cancel()
+        lease.renewal.close()
         for node in lease.nodes { messenger.send(.intentFence, IntentBarrier.request(.lift, lease.id), to: node) }
     }
 

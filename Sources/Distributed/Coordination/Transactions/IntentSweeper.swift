@@ -11,13 +11,13 @@ package final class IntentSweeper: Sendable {
     }
 
     private struct State {
-        var tasks: [any BackgroundWork] = []
         /// The number of intents that each shard's last sweep failed to resolve.
         var unresolvedCounts: [Int: Int] = [:]
         var timeouts: PaxosTimeouts = PaxosTimeouts()
     }
 
     private let resolver: TransactionResolver
+    private let tasks: TaskSet
     private let state: Mutex<State> = Mutex(State())
 
     /// How long to leave an intent to its coordinator before resolving it.
@@ -29,7 +29,7 @@ package final class IntentSweeper: Sendable {
     private static let concurrency: Int = 16
 
     init(_ resolver: TransactionResolver) {
-        self.resolver = resolver
+        (self.resolver, self.tasks) = (resolver, TaskSet(resolver.host))
     }
 
     /// How many intents on this node could not be resolved at the last attempt.
@@ -45,22 +45,13 @@ package final class IntentSweeper: Sendable {
 
     /// - Parameter report: called when a shard first has unresolved transactions, or cannot scan for them.
     package func start(report: @escaping @Sendable (any Error) -> Void) {
-        let background: any Background = resolver.host.background
-        let tasks: [any BackgroundWork] = resolver.shards.enumerated().flatMap {
-            (index: Int, paxos: PaxosCoordinator) in
-            [
-                background.run("find intents", on: paxos.loop) { [self] in await runScanLoop(paxos, report) },
-                background.run("resolve intents", on: paxos.loop) { [self] in await runSweepLoop(on: index, report) },
-            ]
+        for (index, paxos) in resolver.shards.enumerated() {
+            tasks.start("find intents", key: "\(index)", on: paxos.loop) { await self.runScanLoop(paxos, report) }
+            tasks.start("resolve intents", key: "\(index)", on: paxos.loop) { await self.runSweepLoop(index, report) }
         }
-        state.withLock { $0.tasks = tasks }
     }
 
-    package func stop() async {
-        let tasks: [any BackgroundWork] = state.withLock { $0.tasks }
-        for work in tasks { work.cancel() }
-        for work in tasks { await work.wait() }
-    }
+    package func stop() async { await tasks.stop() }
 
     private func runScanLoop(_ paxos: PaxosCoordinator, _ report: @Sendable (any Error) -> Void) async {
         let time: any TimeSource = resolver.host.time
@@ -81,7 +72,7 @@ package final class IntentSweeper: Sendable {
         }
     }
 
-    private func runSweepLoop(on index: Int, _ report: @Sendable (any Error) -> Void) async {
+    private func runSweepLoop(_ index: Int, _ report: @Sendable (any Error) -> Void) async {
         let host: Host = resolver.host
         while true {
             // The jitter keeps the replicas of an intent from all resolving it at once.

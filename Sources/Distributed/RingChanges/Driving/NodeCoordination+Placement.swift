@@ -4,9 +4,8 @@ import Environment
 
 extension NodeCoordination: PlacementControl {
     package func settle(at epoch: UInt64, within limit: Duration) async -> Bool {
-        await services.host.time.poll(within: limit, Backoff(from: .milliseconds(5), to: .milliseconds(5))) {
-            await isSettled(at: epoch)
-        }
+        (try? await services.host.time.poll(every: .milliseconds(5), within: limit) { await isSettled(at: epoch) })
+            == true
     }
 
     private func isSettled(at epoch: UInt64) async -> Bool {
@@ -16,9 +15,10 @@ extension NodeCoordination: PlacementControl {
     package func arrive(at nodes: Set<NodeID>, within limit: Duration) async -> Bool {
         let start: UInt64 = services.host.time.monotonicNanoseconds
         // Each check of the hints flushes them to disk.
-        return await services.host.time.poll(within: limit, Backoff(from: .milliseconds(5), to: .milliseconds(160))) {
-            await hasArrived(at: nodes, startedBefore: start)
-        }
+        let isDone: Bool? = try? await services.host.time.poll(
+            every: .milliseconds(5), to: .milliseconds(160), within: limit
+        ) { await hasArrived(at: nodes, startedBefore: start) }
+        return isDone == true
     }
 
     private func hasArrived(at nodes: Set<NodeID>, startedBefore start: UInt64) async -> Bool {

@@ -7,13 +7,6 @@ import Synchronization
 /// Puts the replication settings of the schema into effect. The live member with the lowest ID does this, so it needs
 /// no operator and survives the failure of any node.
 final class ReplicationSteward: Sendable {
-    private struct State {
-        var work: (any BackgroundWork)?
-        var isStopped: Bool = false
-        /// Why the last attempt to begin a change failed, by keyspace.
-        var failures: [String: String] = [:]
-    }
-
     /// The placeholder ID of a change that has not begun.
     static let queuedID = UUID(high: 0, low: 0)
     private static let beginTimeout: Duration = .seconds(5)
@@ -22,7 +15,8 @@ final class ReplicationSteward: Sendable {
     private let interval: Duration
     private let witness: PeerLivenessCheck
     private let isAlive: @Sendable (NodeID) -> Bool
-    private let state = Mutex(State())
+    /// Why the last attempt to begin a change failed, by keyspace.
+    private let failures = Mutex<[String: String]>([:])
 
     init(
         _ services: RingOperations.Services, _ settings: RingOperations.Settings, witness: PeerLivenessCheck,
@@ -31,37 +25,14 @@ final class ReplicationSteward: Sendable {
         (self.services, self.interval, self.witness, self.isAlive) = (services, settings.interval, witness, isAlive)
     }
 
-    /// Starts working, unless it already does or no replication is waiting.
-    func start(_ ring: RingOperations) {
-        state.withLock { state in
-            guard state.work == nil, !state.isStopped, services.log.current?.formerReplications.isEmpty == false else {
-                return
-            }
-            state.work = services.host.background.run("change replications", on: services.host.loops[0]) { [self] in
-                await run(ring)
-                self.state.withLock { ($0.work, $0.failures) = (nil, [:]) }
-                // A keyspace may have been altered just now.
-                if !Task.isCancelled { start(ring) }
-            }
-        }
-    }
-
-    func stop() async {
-        let work: (any BackgroundWork)? = state.withLock { state in
-            state.isStopped = true
-            return state.work
-        }
-        work?.cancel()
-        await work?.wait()
-    }
-
     func member(in metadata: ClusterMetadata) -> Member? {
         metadata.members.first { $0.state.isStaying && isAlive($0.id) }
     }
 
-    func failure(of keyspace: String) -> String? { state.withLock { $0.failures[keyspace] } }
+    func failure(of keyspace: String) -> String? { failures.withLock { $0[keyspace] } }
 
-    private func run(_ ring: RingOperations) async {
+    /// Works until no replication is waiting.
+    func run(_ ring: RingOperations) async {
         // Beginning one change can take hours, and others are queued meanwhile.
         let watch: any BackgroundWork = services.host.background.run("watch sources", on: services.host.loops[0]) {
             [witness, interval] in await witness.watchSources(every: interval)
@@ -69,6 +40,7 @@ final class ReplicationSteward: Sendable {
         defer {
             watch.cancel()
             witness.forgetLiveSources()
+            failures.withLock { $0 = [:] }
         }
         repeat {
             guard let metadata = services.log.current, !metadata.formerReplications.isEmpty else { return }
@@ -78,7 +50,7 @@ final class ReplicationSteward: Sendable {
                 var failure: String?
                 // It is retried in the next round.
                 do { try await steer(keyspace, ring) } catch { failure = "\(error)" }
-                state.withLock { [failure] in $0.failures[keyspace] = failure }
+                failures.withLock { [failure] in $0[keyspace] = failure }
             }
         } while await services.host.time.tick(interval)
     }

@@ -11,7 +11,7 @@ extension RingOperations {
     }
 
     /// Drives a change to completion, retrying after failures, for as long as this node is its driver.
-    func driveToTheEnd(_ id: UUID) async {
+    func driveToTheEnd(_ id: UUID, as job: Job) async {
         var driver: ChangeDriver = ChangeDriver(settings)
         while !isStopped {
             guard let metadata = services.log.current, let change = metadata.change(id), change.driver == local else {
@@ -27,7 +27,7 @@ extension RingOperations {
                 continue
             } catch {
                 note(change, "\(error)")
-                drives[id]?.note(error: "\(error)")
+                job.note(error: "\(error)")
                 guard await host.time.tick(settings.retryDelay) else { return }
             }
         }
@@ -123,7 +123,7 @@ extension RingOperations {
         if !change.isPlanned { arrival.bypassed = down }
         var reasons: [String] = []
         var fetching: [NodeID] = []
-        var volume: StreamVolume = StreamVolume()
+        var (volume, haveAllAnswered): (StreamVolume, Bool) = (StreamVolume(), true)
         for (node, needed) in gains {
             let reception: RangeFetchStatus? = await reception(
                 of: change, at: node, plan.awaitedImports(of: node, held: held))
@@ -131,6 +131,7 @@ extension RingOperations {
             arrival.add(reception, of: node, needing: needed)
             if reception?.state != .done { fetching.append(node) }
             if reception == nil {
+                haveAllAnswered = false
                 reasons.append(isAlive(node) ? "\(node) does not answer" : plan.advice(waitingFor: [node]))
             }
             if let reception, !reception.waitReason.isEmpty { reasons.append("\(node): \(reception.waitReason)") }
@@ -139,6 +140,8 @@ extension RingOperations {
         let share: Double = affected.share > 0 ? 1 - remaining.subtracting(arrival.ranges).share / affected.share : 1
         // Receivers do not answer for an outdated plan.
         if services.log.current?.change(change.id)?.planEpoch != change.planEpoch { return .init(ranges: .none) }
+        // The bytes of the other receivers alone could look complete.
+        if !haveAllAnswered { volume = progress[change.id]?.volume ?? StreamVolume() }
         let secondsLeft: Int? = estimates[change.id, default: TimeEstimate()].secondsLeft(volume, now: now)
         report(
             change,
@@ -213,8 +216,9 @@ extension RingOperations {
     func report(_ change: RingChange, _ present: Progress) {
         let former: String = progress[change.id]?.waitReason ?? ""
         progress[change.id] = present
-        drives[change.id]?.note(done: Int(present.share * 1_000), of: 1_000, unit: "thousandths")
-        drives[change.id]?.note(wait: present.waitReason)
+        let job: Job? = tasks.job("\(change.id)")
+        job?.note(done: Int(present.share * 1_000), of: 1_000, unit: "thousandths")
+        job?.note(wait: present.waitReason)
         if !present.waitReason.isEmpty, present.waitReason != former { services.waits(change, present.waitReason) }
     }
 }

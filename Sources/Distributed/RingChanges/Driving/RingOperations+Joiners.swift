@@ -18,7 +18,6 @@ extension RingOperations {
 
     /// Runs on all members while a node joins. The live one with the lowest ID acts.
     func watchJoiners() async {
-        defer { joinerWatch = nil }
         var downSince: [UUID: Duration] = [:]
         var knownSince: [UUID: Duration] = [:]
         while !isStopped, let metadata = services.log.current,

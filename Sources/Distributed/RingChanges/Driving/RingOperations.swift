@@ -106,7 +106,8 @@ package actor RingOperations {
     var local: NodeID { services.local }
     var now: Duration { .nanoseconds(Int64(clamping: host.time.monotonicNanoseconds)) }
     private(set) var isStopped = false
-    private(set) var drives: [UUID: Job] = [:]
+    /// The drives of changes, by their IDs, and the work of the steward and of range recovery.
+    let tasks: TaskSet
     var progress: [UUID: Progress] = [:]
     var estimates: [UUID: TimeEstimate] = [:]
     /// Why this node's own fetch for a change is waiting, as it last told the driver.
@@ -118,11 +119,9 @@ package actor RingOperations {
     var withdrawn: Set<UUID> = []
     /// The changes that were seen aborting. An abort can finish before any waiter checks.
     var aborted: Set<UUID> = []
-    var joinerWatch: (any BackgroundWork)?
     /// The changes in the metadata that `follow` last received, with their plan epochs.
     private(set) var followedChanges: [UUID: UInt64] = [:]
     private var hasFollowed: Bool = false
-    private var sealing: (any BackgroundWork)?
     private nonisolated let whenGoneBody = Hook<@Sendable () async -> Void>()
 
     package init(_ services: Services, settings: Settings = Settings()) {
@@ -135,6 +134,7 @@ package actor RingOperations {
         self.witness = PeerLivenessCheck(services, isAlive: isAlive)
         self.confidence = LivenessConfidence(time: services.host.time, isAlive: isAlive)
         self.assigner = RangeAssigner(services, settings)
+        self.tasks = TaskSet(services.host)
         self.recovery = RangeRecovery(services, settings, isAlive: isAlive)
         self.steward = ReplicationSteward(services, settings, witness: witness, isAlive: isAlive)
         self.services = services
@@ -180,14 +180,10 @@ package actor RingOperations {
 
     package func stop() async {
         isStopped = true
-        let works: [any BackgroundWork] = Array(drives.values) + [sealing, joinerWatch].compactMap(\.self)
-        drives = [:]
-        for work in works { work.cancel() }
+        tasks.close()
+        assigner.tasks.close()
         await receptions.stop()
-        await assigner.stop()
-        await recovery.stop()
-        await steward.stop()
-        for work in works { await work.wait() }
+        await tasks.stop()
     }
 
     // MARK: Following the metadata
@@ -213,43 +209,33 @@ package actor RingOperations {
         if own == nil || own?.isAborting == true || own?.isPlanned == true && own?.phase == .streaming {
             await services.cancelLeave()
         }
-        for change in metadata.changes where change.driver == local { drive(change) }
-        if metadata.member(local)?.state == .left, let body = whenGoneBody.take() { return await body() }
-        steward.start(self)
-        if joinerWatch == nil, !isStopped, metadata.changes.contains(where: { $0.memberState == .joining }) {
-            joinerWatch = host.background.run("watch joining nodes", on: host.loops[0]) { [self] in await watchJoiners()
+        for change in metadata.changes where change.driver == local {
+            tasks.startJob("ring change", of: change.nounPhrase, key: "\(change.id)") {
+                await self.driveToTheEnd(change.id, as: $0)
             }
         }
-        await recovery.follow(metadata)
+        if metadata.member(local)?.state == .left, let body = whenGoneBody.take() { return await body() }
+        if !metadata.formerReplications.isEmpty { tasks.start("change replications") { await self.steward.run(self) } }
+        if metadata.changes.contains(where: { $0.memberState == .joining }) {
+            tasks.start("watch joining nodes") { await self.watchJoiners() }
+        }
+        if !recovery.keyspaces(in: metadata).isEmpty {
+            tasks.start("recover retained ranges") { await self.recovery.run() }
+        }
     }
 
     /// Rejects older placements once the requests in flight have ended. No barrier follows the end of a change, and a
     /// coordinator that has missed it would still read, and repair from, former replicas that get no deletions.
     private func sealLater(_ epoch: UInt64) {
         // The barrier of each change seals the end of the one before.
-        sealing?.cancel()
-        sealing = host.background.run("seal the placement", on: host.loops[0]) { [services, settings] in
+        tasks.cancel { $0 == "seal" }
+        tasks.start("seal the placement", key: "seal") { [services, settings] in
             if await services.host.time.tick(settings.cleanupDelay) { await services.placementControl.seal(epoch) }
         }
     }
 
     nonisolated func plan(_ change: RingChange, in metadata: ClusterMetadata) -> ChangePlan {
         ChangePlan(of: change, in: metadata, isAlive: isAlive)
-    }
-
-    private func drive(_ change: RingChange) {
-        let id: UUID = change.id
-        guard drives[id] == nil, !isStopped else { return }
-        drives[id] = host.startJob("ring change", of: change.nounPhrase) { [self] _ in
-            await driveToTheEnd(id)
-            await ended(id)
-        }
-    }
-
-    private func ended(_ id: UUID) async {
-        drives[id] = nil
-        // This node may have just become the driver again.
-        if let change = services.log.current?.change(id), change.driver == local { drive(change) }
     }
 
     /// Pings the members to find the live ones, because a non-member receives no gossip.

@@ -14,12 +14,11 @@ package actor RangeAssigner {
     private var prepared: ClusterMetadata?
     /// The metadata that the states of all tables reflect.
     private var applied: ClusterMetadata?
-    private var confirming: (any BackgroundWork)?
-    private var releasing: (any BackgroundWork)?
-    private var isStopped: Bool = false
+    private var releasedEpoch: UInt64 = 0
+    nonisolated let tasks: TaskSet
 
     init(_ services: RingOperations.Services, _ settings: RingOperations.Settings) {
-        (self.services, self.settings) = (services, settings)
+        (self.services, self.settings, self.tasks) = (services, settings, TaskSet(services.host))
     }
 
     /// Updates the states of the existing tables. Called for one version at a time, before the node routes by it.
@@ -56,18 +55,10 @@ package actor RangeAssigner {
             ? [] : metadata.tables(of: nil).filter(isNew).map(\.id)
         if !created.isEmpty { try await services.ranges.release(created, waits: false) }
         applied = metadata
-        if isStopped { return }
-        let host: Host = services.host
-        if confirming == nil, metadata.confirming(metadata, by: services.local) != nil {
-            confirming = host.background.run("confirm handovers", on: host.loops[0]) { await self.confirm() }
+        if metadata.confirming(metadata, by: services.local) != nil {
+            tasks.start("confirm handovers") { await self.confirm() }
         }
-        releasing =
-            releasing ?? host.background.run("release ranges", on: host.loops[0]) { await self.releaseWhenQuiet() }
-    }
-
-    func stop() {
-        isStopped = true
-        for work in [confirming, releasing] { work?.cancel() }
+        tasks.start("release ranges") { await self.releaseWhenQuiet() }
     }
 
     private func assign(
@@ -83,7 +74,6 @@ package actor RangeAssigner {
 
     /// Removes from the metadata what the range states now record. Self-healing waits for that, and says so.
     private func confirm() async {
-        defer { confirming = nil }
         let local: NodeID = services.local
         while let known = applied, known.confirming(known, by: local) != nil {
             // A failure is retried.
@@ -93,8 +83,7 @@ package actor RangeAssigner {
     }
 
     private func releaseWhenQuiet() async {
-        defer { releasing = nil }
-        while let before = applied {
+        while let before = applied, before.epoch > releasedEpoch {
             guard await services.host.time.tick(settings.cleanupDelay) else { return }
             // Earlier formats do not record whether a range was streamed.
             guard let now = applied, now.changes.isEmpty, now.formats >= .replicationChanges else { return }
@@ -103,7 +92,7 @@ package actor RangeAssigner {
             guard prepared?.hasSameAssignments(as: before) == true else { continue }
             // This fails only if the node is stopping.
             try? await services.ranges.release(now.tables(of: nil).map(\.id), waits: false)
-            if applied?.epoch == now.epoch { return }
+            releasedEpoch = now.epoch
         }
     }
 }

@@ -14,28 +14,15 @@ actor RangeRecovery {
     private let services: RingOperations.Services
     private let settings: RingOperations.Settings
     private let isAlive: @Sendable (NodeID) -> Bool
-    private var work: (any BackgroundWork)?
     /// A rebuild and a recovery in the background would each copy the rows, so they exclude each other.
     private var rebuildCount: Int = 0
     private var isRecovering: Bool = false
-    private var isStopped: Bool = false
 
     init(
         _ services: RingOperations.Services, _ settings: RingOperations.Settings,
         isAlive: @escaping @Sendable (NodeID) -> Bool
     ) {
         (self.services, self.settings, self.isAlive) = (services, settings, isAlive)
-    }
-
-    func follow(_ metadata: ClusterMetadata) {
-        guard work == nil, !isStopped, !keyspaces(in: metadata).isEmpty else { return }
-        work = services.host.background.run("recover retained ranges", on: services.host.loops[0]) { await self.run() }
-    }
-
-    func stop() async {
-        isStopped = true
-        work?.cancel()
-        await work?.wait()
     }
 
     /// Runs a rebuild once no recovery is running in the background.
@@ -46,14 +33,15 @@ actor RangeRecovery {
         try await body()
     }
 
-    private func keyspaces(in metadata: ClusterMetadata) -> [String] {
+    nonisolated func keyspaces(in metadata: ClusterMetadata) -> [String] {
         Set(metadata.handovers.entries.keys.map(\.keyspace)).filter { !metadata.handovers.holders(of: $0).isEmpty }
             .sorted()
     }
 
-    private func run() async {
-        defer { work = nil }
-        var (pause, quiet): (Duration, Duration) = (settings.retryDelay, .zero)
+    /// Works until no keyspace has retained ranges.
+    func run() async {
+        var backoff = Backoff(from: settings.retryDelay, to: RangeRecovery.longestPause)
+        var (pause, quiet): (Duration, Duration) = (backoff.next(), .zero)
         while let before = services.log.current, !keyspaces(in: before).isEmpty {
             guard await services.host.time.tick(pause) else { return }
             quiet = services.log.current?.placementEpoch == before.placementEpoch ? quiet + pause : .zero
@@ -68,9 +56,9 @@ actor RangeRecovery {
                         replicas.contains(holder) ? holder == local : isDue && replicas.first == local
                     }
                 } catch {
-                    if isStopped { return }
+                    if Task.isCancelled { return }
                     services.recoveryFailed(keyspace, "\(error)")
-                    pause = min(pause * 2, RangeRecovery.longestPause)
+                    pause = backoff.next()
                 }
             }
         }

@@ -12,7 +12,6 @@ final class BuildWatcher: @unchecked Sendable {
     private let registry: ViewRegistry
     /// Called after each poll, so that the view of a small table does not wait for a timer.
     var onPoll: () -> Void = {}
-    private var tasks: [(entry: ViewRegistry.Entry, work: any BackgroundWork)] = []
 
     init(_ registry: ViewRegistry) { self.registry = registry }
 
@@ -22,18 +21,12 @@ final class BuildWatcher: @unchecked Sendable {
     }
 
     func start() {
-        for entry in registry.entries where !entry.isComplete && !tasks.contains(where: { $0.entry === entry }) {
-            let work: any BackgroundWork = registry.host.background.run(
-                "watch a view build", on: registry.host.loops[0]
-            ) { [self] in
-                await watch(entry)
-                tasks.removeAll { $0.entry === entry }
+        for entry in registry.entries where !entry.isComplete {
+            registry.tasks.start("watch a view build", key: "\(entry.id)") { [self] in
+                if !entry.isComplete { await watch(entry) }
             }
-            tasks.append((entry, work))
         }
     }
-
-    func cancel(_ entry: ViewRegistry.Entry) { tasks.first { $0.entry === entry }?.work.cancel() }
 
     func builds(of view: UUID, on nodes: [NodeID]) async -> [Result<BuildProgress, any Error>] {
         let request: [UInt8] = StatusRequest(view: view, kind: .buildStatus).bytes
@@ -46,10 +39,9 @@ final class BuildWatcher: @unchecked Sendable {
     }
 
     private func watch(_ entry: ViewRegistry.Entry) async {
-        var pause: Duration = .milliseconds(4)
+        var backoff = Backoff(from: .milliseconds(4), to: .seconds(2))
         repeat {
-            guard await registry.host.time.tick(pause) else { return }
-            pause = min(pause * 1.5, .seconds(2))
+            guard await registry.host.time.tick(backoff.next()) else { return }
         } while await !isBuiltEverywhere(entry)
         if entry.build.isBuilt { entry.build.placementEpoch = nil }
         await markComplete(entry)

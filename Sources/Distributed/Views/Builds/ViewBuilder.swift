@@ -14,8 +14,6 @@ final class ViewBuilder: @unchecked Sendable {
     private let registry: ViewRegistry
     private let records: BuildRecords
 
-    private var tasks: [(entry: ViewRegistry.Entry, work: any BackgroundWork)] = []
-
     private static let smallRowCount: Int = 1_000
     private static let retryDelay: Duration = .seconds(5)
 
@@ -27,17 +25,13 @@ final class ViewBuilder: @unchecked Sendable {
     /// Starts the builds that are not running yet.
     func start() {
         for entry in registry.entries where entry.build.position != nil {
-            if tasks.contains(where: { $0.entry === entry }) { continue }
-            let host: Host = registry.host
-            let work: any BackgroundWork = host.startJob("view build", of: entry.projection.view.name) { [self] job in
-                await build(entry, job)
-                tasks.removeAll { $0.entry === entry }
+            let view: TableDefinition = entry.projection.view
+            registry.tasks.startJob("view build", of: "\(view.keyspace).\(view.name)", key: "\(entry.id)") {
+                [self] job in
+                if entry.build.position != nil { await build(entry, job) }
             }
-            tasks.append((entry, work))
         }
     }
-
-    func cancel(_ entry: ViewRegistry.Entry) { tasks.first { $0.entry === entry }?.work.cancel() }
 
     private func build(_ entry: ViewRegistry.Entry, _ job: Job) async {
         var credit: Int = 256 << 10
@@ -119,7 +113,7 @@ final class ViewBuilder: @unchecked Sendable {
                 throw ViewFailure("the disk of \(registry.name(of: node)) is nearly full; free space, or drop the view")
             }
         }
-        return least / max(1, 2 * nodes.count * tasks.count)
+        return least / max(1, 2 * nodes.count * registry.entries.count { $0.build.position != nil })
     }
 
     /// Returns the disk space that builds may still take on this node. Memtables that would take much of it are flushed first.

@@ -9,7 +9,6 @@ import Storage
 final class SuspectChecker: @unchecked Sendable {
     private let registry: ViewRegistry
     private let records: CheckRecords
-    private var work: (any BackgroundWork)?
     /// Whether there are no views, and no suspects of dropped ones.
     private(set) var isIdle: Bool = true
     private var live: [NodeID] = []
@@ -27,18 +26,15 @@ final class SuspectChecker: @unchecked Sendable {
 
     func start() {
         if !registry.entries.isEmpty { isIdle = false }
-        guard work == nil else { return }
+        if registry.tasks.contains("check suspect rows") { return }
         let before: [NodeID] = exchange(&live, with: registry.members.filter(registry.node.services.liveness.isAlive))
         guard before != live || registry.now >= nextScan else { return }
-        work = registry.host.background.run("check suspect rows", on: registry.host.loops[0]) { [self] in
+        registry.tasks.start("check suspect rows") { [self] in
             do { try await scan() } catch {
                 for entry in registry.entries { entry.suspectFailure = "\(error)" }
             }
-            work = nil
         }
     }
-
-    func cancel() { work?.cancel() }
 
     private func scan() async throws {
         var cuts: [(shard: Int, cut: SuspectLog.Cut)] = []

@@ -41,13 +41,13 @@ struct HistoryRecorder: Sendable {
     }
 
     /// Records until the work is cancelled, and then saves the history.
-    func begin() -> any BackgroundWork {
+    func start(in tasks: TaskSet) {
         services.messages.service.handle(.metricHistory) { [store, local] in try store.answer($0, local: local) }
         services.gossip.liveness.listen { [store, metadata = services.metadata] node, isAlive in
             guard let member: Member = metadata.current?.member(node), member.state != .left else { return }
             store.noteLiveness(of: member, isAlive: isAlive)
         }
-        return services.host.background.run("record the metric history", on: services.host.loops[0]) {
+        tasks.start("record the metric history") {
             var recorder: HistoryRecorder = self
             await recorder.run()
         }
@@ -85,10 +85,7 @@ struct HistoryRecorder: Sendable {
     private func waitForEndOfInterval() async -> Bool {
         let step: Int64 = Int64(MetricHistory.sampleSeconds) * 1_000_000
         let remaining: Int64 = step - services.host.time.wallMicroseconds % step
-        do throws(CancellationError) {
-            try await services.host.time.sleep(for: .microseconds(remaining < step / 10 ? remaining + step : remaining))
-            return true
-        } catch { return false }
+        return await services.host.time.tick(.microseconds(remaining < step / 10 ? remaining + step : remaining))
     }
 
     private mutating func followRing() {

@@ -135,22 +135,20 @@ struct SnapshotRoutes: Sendable {
     }
 
     /// Removes expired snapshots once a minute, for as long as the node runs.
-    func startSnapshotExpiry(_ host: Host) -> any BackgroundWork {
-        host.background.run("remove old snapshots", on: host.loops[0]) { [self] in
-            var hasWarned = false
-            while await host.time.tick(.seconds(60)) {
-                do {
-                    try await removeExpiredSnapshots(host.time.wallMicroseconds / 1_000)
-                    hasWarned = false
-                } catch {
-                    // Retry every minute, but log only the first failure.
-                    if !hasWarned {
-                        logs.current.logger("storage").warning(
-                            "Expired snapshots could not be removed; they use disk space until a retry succeeds",
-                            metadata: ["reason": "\(StorageFailure.message(error))"])
-                    }
-                    hasWarned = true
+    func expire(on host: Host) async {
+        var hasWarned = false
+        while await host.time.tick(.seconds(60)) {
+            do {
+                try await removeExpiredSnapshots(host.time.wallMicroseconds / 1_000)
+                hasWarned = false
+            } catch {
+                // Retry every minute, but log only the first failure.
+                if !hasWarned {
+                    logs.current.logger("storage").warning(
+                        "Expired snapshots could not be removed; they use disk space until a retry succeeds",
+                        metadata: ["reason": "\(StorageFailure.message(error))"])
                 }
+                hasWarned = true
             }
         }
     }

@@ -153,7 +153,7 @@ final class ArchiveWriter: @unchecked Sendable {
 
     func wait() async {
         await work?.wait()
-        await merger.stop()
+        await merger.tasks.stop()
     }
 
     private func flush() async throws(CancellationError) {

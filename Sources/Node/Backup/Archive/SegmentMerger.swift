@@ -8,7 +8,7 @@ final class SegmentMerger: @unchecked Sendable {
     private let context: BackupContext
     /// Consecutive segments of one log.
     private var run: (keys: ArchiveKeys?, segments: [StoredObject]) = (nil, [])
-    private var work: (any BackgroundWork)?
+    let tasks: TaskSet
 
     /// Five minutes at the default interval.
     private static let countLimit: Int = 60
@@ -16,7 +16,7 @@ final class SegmentMerger: @unchecked Sendable {
     /// Fewer segments are not worth the traffic.
     private static let leastCount: Int = 8
 
-    init(_ context: BackupContext) { self.context = context }
+    init(_ context: BackupContext) { (self.context, self.tasks) = (context, TaskSet(context.host)) }
 
     /// Called once the log has committed a segment.
     func add(_ segment: StoredObject, of keys: ArchiveKeys, in repository: BackupRepository) {
@@ -27,19 +27,13 @@ final class SegmentMerger: @unchecked Sendable {
                 || run.segments.reduce(segment.byteCount, { $0 + $1.byteCount }) > SegmentMerger.byteLimit
         else { return }
         let segments: [StoredObject] = exchange(&run.segments, with: [])
-        guard let former = run.keys, segments.count >= SegmentMerger.leastCount, work == nil else { return }
-        work = context.host.background.run("merge archive segments", on: context.host.loops[0]) { [self] in
+        guard let former = run.keys, segments.count >= SegmentMerger.leastCount, tasks.count == 0 else { return }
+        tasks.start("merge archive segments") { [self] in
             do { try await SegmentMerger.merge(segments, of: former, in: repository) } catch {
                 context.log.debug(
                     "Cannot merge archive segments; they stay as they are", metadata: ["reason": "\(error)"])
             }
-            work = nil
         }
-    }
-
-    func stop() async {
-        work?.cancel()
-        await work?.wait()
     }
 
     private static func merge(_ segments: [StoredObject], of keys: ArchiveKeys, in repository: BackupRepository)

@@ -11,7 +11,6 @@ final class JobRun: Sendable {
         var attempt: Int = 1
         var serial: Int = 0
         var hasAdvanced: Bool = false
-        var note: String = ""
         var nodes: [NodeID: BackupProgress] = [:]
     }
 
@@ -19,15 +18,16 @@ final class JobRun: Sendable {
     let id: UUID
     let term: Int
     let request: BackupRequest
+    private let shown: Job
     private let state: Mutex<State> = Mutex(State())
 
-    /// The delays between attempts, in seconds. Together they outlast the restart of a node.
-    private static let retryDelaySeconds: [Int] = [1, 1, 2, 4, 8, 15, 30, 30, 30]
+    /// The delays before this many retries outlast the restart of a node.
+    private static let retryLimit: Int = 9
     /// How long a node that is considered up may fail to respond.
     private static let responseTimeoutNanoseconds: UInt64 = 30_000_000_000
 
-    init(_ job: BackupJob, _ context: BackupContext) {
-        self.context = context
+    init(_ job: BackupJob, shownAs shown: Job, _ context: BackupContext) {
+        (self.context, self.shown) = (context, shown)
         self.id = job.id
         self.term = job.term
         self.request = job.request
@@ -36,20 +36,14 @@ final class JobRun: Sendable {
     /// Counts from 1 in each term.
     var attempt: Int { state.withLock(\.attempt) }
 
-    var progress: BackupProgress {
-        state.withLock { state in
-            state.nodes.values.reduce(into: BackupProgress(note: state.note)) {
-                $0.doneByteCount &+= $1.doneByteCount
-                $0.totalByteCount &+= $1.totalByteCount
-            }
-        }
-    }
+    /// What the tasks of the last `perform` have done.
+    var doneByteCount: Int { shown.status.done }
 
-    func note(_ text: String) { state.withLock { $0.note = text } }
+    func note(_ text: String) { shown.note(text) }
 
     /// Retries until the job has finished, or until the task is cancelled because the node stops or the term has ended.
-    func drive(as shown: Job) async {
-        var remainingDelays: ArraySlice<Int> = JobRun.retryDelaySeconds[...]
+    func drive() async {
+        var (backoff, retryCount): (Backoff, Int) = (Backoff(from: .seconds(1), to: .seconds(30)), 0)
         while !Task.isCancelled {
             do {
                 return try await request.kind.drive(self, in: try await context.destinations.open(request.destination))
@@ -59,14 +53,14 @@ final class JobRun: Sendable {
                 let failure: BackupError = BackupError(
                     kind: cause.kind, description: context.annotated(cause.description))
                 if state.withLock({ exchange(&$0.hasAdvanced, with: false) }) {
-                    remainingDelays = JobRun.retryDelaySeconds[...]
+                    backoff.reset()
+                    retryCount = 0
                 }
-                guard failure.kind == .unavailable, let pause = remainingDelays.popFirst() else {
-                    return await fail(failure)
-                }
+                retryCount += 1
+                guard failure.kind == .unavailable, retryCount <= JobRun.retryLimit else { return await fail(failure) }
                 note("waiting to retry: \(failure)")
                 shown.note(error: failure.description)
-                guard await context.host.time.tick(.seconds(pause)) else { return }
+                guard await context.host.time.tick(backoff.next()) else { return }
                 state.withLock { $0.attempt += 1 }
             }
         }
@@ -133,6 +127,7 @@ final class JobRun: Sendable {
     ) async throws -> [Result<JSONValue, BackupError>] {
         let serial: Int = state.withLock { state in
             state.nodes = [:]
+            shown.note(done: 0, of: 0)
             state.serial += 1
             return state.serial
         }
@@ -158,8 +153,12 @@ final class JobRun: Sendable {
             do {
                 let status: TaskStatus = try TaskStatus(
                     bytes: try await context.messenger.request(.backupTask, body, to: node, timeout: timeout))
-                state.withLock {
-                    ($0.nodes[node], $0.hasAdvanced) = (status.progress, $0.hasAdvanced || status.progress.hasAdvanced)
+                state.withLock { state in
+                    state.nodes[node] = status.progress
+                    state.hasAdvanced = state.hasAdvanced || status.progress.hasAdvanced
+                    shown.note(
+                        done: state.nodes.values.reduce(0) { $0 &+ $1.doneByteCount },
+                        of: state.nodes.values.reduce(0) { $0 &+ $1.totalByteCount })
                 }
                 if status.hasEnded { return status }
                 (request.input, lastResponseNanoseconds) = (.null, time.monotonicNanoseconds)

@@ -9,7 +9,8 @@ import Primitives
 final class JobSupervisor: @unchecked Sendable {
     private let context: BackupContext
     let tasks: NodeTasks
-    private var runs: [(run: JobRun, work: any BackgroundWork)] = []
+    /// By the ID of the job.
+    private let runs: TaskSet
     /// Since when the driver of a job has been down, on the monotonic clock.
     private var orphanedSinceNanoseconds: [UUID: UInt64] = [:]
     private let gate: SerialGate = SerialGate()
@@ -19,11 +20,12 @@ final class JobSupervisor: @unchecked Sendable {
 
     init(_ context: BackupContext) {
         self.context = context
-        self.tasks = NodeTasks(context)
+        (self.tasks, self.runs) = (NodeTasks(context), TaskSet(context.host))
     }
 
     func progress(of id: UUID) -> BackupProgress {
-        runs.last { $0.run.id == id }?.run.progress ?? BackupProgress(note: waitReason ?? "starting")
+        guard let status = runs.job("\(id)")?.status else { return BackupProgress(note: waitReason ?? "starting") }
+        return BackupProgress(doneByteCount: status.done, totalByteCount: status.total, note: status.activity ?? "")
     }
 
     /// Does the work that the current metadata assigns to this node.
@@ -36,9 +38,7 @@ final class JobSupervisor: @unchecked Sendable {
             let metadata: ClusterMetadata = try context.current()
             let open: [BackupJob] = try metadata.openJobs()
             tasks.follow(open)
-            for (run, work) in runs where !open.contains(where: { $0.id == run.id && $0.term == run.term }) {
-                work.cancel()
-            }
+            runs.cancel { id in !open.contains { "\($0.id)" == id && $0.driver == context.local } }
             orphanedSinceNanoseconds = orphanedSinceNanoseconds.filter { entry in open.contains { $0.id == entry.key } }
             let live: [NodeID] = context.liveMembers(in: metadata)
             for job in open where shouldClaim(job, live) { try await claim(job) }
@@ -55,9 +55,7 @@ final class JobSupervisor: @unchecked Sendable {
     }
 
     private func shouldClaim(_ job: BackupJob, _ live: [NodeID]) -> Bool {
-        guard let rank = live.firstIndex(of: context.local), !runs.contains(where: { $0.run.id == job.id }) else {
-            return false
-        }
+        guard let rank = live.firstIndex(of: context.local), runs.job("\(job.id)") == nil else { return false }
         guard !live.contains(job.driver) else {
             orphanedSinceNanoseconds[job.id] = nil
             return job.driver == context.local
@@ -76,14 +74,9 @@ final class JobSupervisor: @unchecked Sendable {
             !job.hasEnded, !isStopped
         else { return }
         orphanedSinceNanoseconds[job.id] = nil
-        let run: JobRun = JobRun(job, context)
-        let work: any BackgroundWork = context.host.startJob(job.request.kind.rawValue, of: job.id.description) {
-            shown in
-            shown.measure { (run.progress.doneByteCount, run.progress.totalByteCount) }
-            await run.drive(as: shown)
-            self.runs.removeAll { $0.run === run }
+        runs.startJob(job.request.kind.rawValue, of: "\(job.id)", key: "\(job.id)") { [context] shown in
+            await JobRun(job, shownAs: shown, context).drive()
         }
-        runs.append((run, work))
     }
 
     private func startIfDue(_ seen: BackupSchedule) async throws {
@@ -102,8 +95,8 @@ final class JobSupervisor: @unchecked Sendable {
 
     func stop() async {
         isStopped = true
-        for (_, work) in runs { work.cancel() }
+        runs.close()
         await tasks.stop()
-        for (_, work) in runs { await work.wait() }
+        await runs.stop()
     }
 }

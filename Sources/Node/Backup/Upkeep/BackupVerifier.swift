@@ -78,7 +78,7 @@ struct BackupVerifier {
             findings += try await run.perform(on: shares.keys.sorted()) {
                 .record(["manifest": .string(contents.manifest.key), "objects": .reports(shares[$0] ?? [])])
             }.flatMap { try $0.get().members }
-            byteCount += run.progress.doneByteCount
+            byteCount += run.doneByteCount
         }
         return (findings, byteCount)
     }

@@ -9,8 +9,7 @@ extension Node.Services {
     /// Stops reading requests, waits for those in flight, and closes all client connections.
     package func drainClients() async {
         onSessions { $0.pauseAll() }
-        let deadline = Deadline(Node.Services.finishTimeout, host.time)
-        while !deadline.hasPassed(host.time) {
+        _ = try? await host.time.poll(every: .milliseconds(10), within: Node.Services.finishTimeout) {
             var busyCount = 0
             for (index, shard) in sessions.enumerated() {
                 let service: StatementService = statements[index]
@@ -20,8 +19,7 @@ extension Node.Services {
                     return shard.busyCount + service.sessionlessCount
                 }
             }
-            if busyCount == 0 { break }
-            do { try await host.time.sleep(for: .milliseconds(10)) } catch { break }
+            return busyCount == 0
         }
         onSessions { $0.closeAll() }
     }

@@ -16,19 +16,16 @@ struct CertificateWatch: Sendable {
         self.log = log
     }
 
-    /// Starts the background task. Returns nil if the node has no certificates.
-    func begin() -> (any BackgroundWork)? {
-        if certificates.expiries.isEmpty { return nil }
-        return host.background.run("look at certificates", on: host.loops[0]) {
-            var logPolicy = CertificateLogPolicy()
-            while true {
-                for expiry in certificates.expiries {
-                    report(logPolicy.checkExpiry(expiry, at: host.time.wallMicroseconds / 1_000_000), of: expiry)
-                }
-                guard await host.time.tick(CertificateWatch.interval) else { return }
-                for (expiry, change) in await certificates.reloadChanged() {
-                    report(logPolicy.changed(change, of: expiry.port), of: expiry)
-                }
+    func run() async {
+        if certificates.expiries.isEmpty { return }
+        var logPolicy = CertificateLogPolicy()
+        while true {
+            for expiry in certificates.expiries {
+                report(logPolicy.checkExpiry(expiry, at: host.time.wallMicroseconds / 1_000_000), of: expiry)
+            }
+            guard await host.time.tick(CertificateWatch.interval) else { return }
+            for (expiry, change) in await certificates.reloadChanged() {
+                report(logPolicy.changed(change, of: expiry.port), of: expiry)
             }
         }
     }

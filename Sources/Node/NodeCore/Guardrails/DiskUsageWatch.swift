@@ -13,19 +13,17 @@ struct DiskUsageWatch: Sendable {
     let services: Node.Services
     let log: Logger
 
-    func begin() -> any BackgroundWork {
-        services.host.background.run("watch disk usage", on: services.host.loops[0]) {
-            var localState: State = .spacious
-            var published: [NodeID: State] = [:]
-            repeat {
-                localState = await measure(after: localState)
-                let states: [NodeID: State] = await states(localState: localState)
-                // Publishing fails only when the node stops.
-                if states != published, (try? await services.group.publish(diskUsage: states)) != nil {
-                    published = states
-                }
-            } while await services.host.time.tick(DiskUsageWatch.interval)
-        }
+    func run() async {
+        var localState: State = .spacious
+        var published: [NodeID: State] = [:]
+        repeat {
+            localState = await measure(after: localState)
+            let states: [NodeID: State] = await states(localState: localState)
+            // Publishing fails only when the node stops.
+            if states != published, (try? await services.group.publish(diskUsage: states)) != nil {
+                published = states
+            }
+        } while await services.host.time.tick(DiskUsageWatch.interval)
     }
 
     private func measure(after before: State) async -> State {

@@ -9,12 +9,7 @@ extension NodeStart {
         let log: Logger = logs.logger("storage")
         let violations: GuardrailLog = GuardrailLog(log: services.log, time: host.time)
         services.group.guardrails.listen { violations.note($0) }
-        let tasks: [any BackgroundWork] = [
-            DiskUsageWatch(services: services, log: log).begin(), SSTableWatch(services: services, log: log).begin(),
-        ]
-        shutdownSequence.add(.guardrails) {
-            for work in tasks { work.cancel() }
-            for work in tasks { await work.wait() }
-        }
+        watches.start("watch disk usage") { await DiskUsageWatch(services: services, log: log).run() }
+        watches.start("check SSTables against guardrails") { await SSTableWatch(services: services, log: log).run() }
     }
 }

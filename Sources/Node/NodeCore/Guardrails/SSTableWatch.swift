@@ -19,24 +19,22 @@ struct SSTableWatch: Sendable {
     let services: Node.Services
     let log: Logger
 
-    func begin() -> any BackgroundWork {
+    func run() async {
         let time: any TimeSource = services.host.time
-        return services.host.background.run("check SSTables against guardrails", on: services.host.loops[0]) {
-            var sinceSeconds: Int64 = time.wallSeconds
-            var checked: Set<String> = []
-            var partitions: LargePartitionLog = LargePartitionLog()
-            // These calls fail only when the node stops.
-            while await time.tick(SSTableWatch.interval) {
-                if let largest = try? await services.engine.largestPartitions(),
-                    let metadata = services.metadata.current
-                {
-                    partitions.note(largest, metadata.schema, to: log)
-                }
-                if SSTableWatch.guardrails.contains(where: services.group.guardrails.settings.isSet) {
-                    checked = (try? await checkAll(since: sinceSeconds, except: checked)) ?? checked
-                } else {
-                    (sinceSeconds, checked) = (time.wallSeconds, [])
-                }
+        var sinceSeconds: Int64 = time.wallSeconds
+        var checked: Set<String> = []
+        var partitions: LargePartitionLog = LargePartitionLog()
+        // These calls fail only when the node stops.
+        while await time.tick(SSTableWatch.interval) {
+            if let largest = try? await services.engine.largestPartitions(),
+                let metadata = services.metadata.current
+            {
+                partitions.note(largest, metadata.schema, to: log)
+            }
+            if SSTableWatch.guardrails.contains(where: services.group.guardrails.settings.isSet) {
+                checked = (try? await checkAll(since: sinceSeconds, except: checked)) ?? checked
+            } else {
+                (sinceSeconds, checked) = (time.wallSeconds, [])
             }
         }
     }

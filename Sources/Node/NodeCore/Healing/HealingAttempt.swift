@@ -75,10 +75,10 @@ actor HealingAttempt {
 
     /// A range that the metadata still lists would become incomplete again.
     private func waitUntilHandoversAreConfirmed() async throws {
-        for _ in 0..<Int(HealingAttempt.confirmationTimeout / HealingAttempt.pollInterval) {
-            guard services.metadata.current?.handovers.hasUnconfirmed(by: services.local) == true else { return }
-            try await services.host.time.sleep(for: HealingAttempt.pollInterval)
-        }
+        let isConfirmed: Bool = try await services.host.time.poll(
+            every: HealingAttempt.pollInterval, within: HealingAttempt.confirmationTimeout
+        ) { services.metadata.current?.handovers.hasUnconfirmed(by: services.local) != true }
+        if isConfirmed { return }
         throw Interruption(description: "the cluster metadata cannot be changed; start a majority of its voters")
     }
 

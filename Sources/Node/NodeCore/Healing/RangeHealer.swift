@@ -42,15 +42,12 @@ package final class RangeHealer: Sendable {
     }
 
     private struct State {
-        /// The healing tasks, by file path.
-        var tasks: [String: any BackgroundWork] = [:]
         /// The sites with an attempt in progress.
         var busy: Set<TableShard> = []
         /// Why the last attempt failed.
         var waitReasons: [TableShard: String] = [:]
         /// The last reason that was logged for each table.
         var loggedReasons: [UUID: String] = [:]
-        var isStopped: Bool = false
     }
 
     private static let retryInterval: Duration = .seconds(5)
@@ -59,34 +56,30 @@ package final class RangeHealer: Sendable {
 
     private let services: Services
     private let state = Mutex(State())
+    /// By the path of the file.
+    private let jobs: TaskSet
     private let queue: HealingQueue = HealingQueue()
 
     init(_ services: Services) {
-        self.services = services
+        (self.services, self.jobs) = (services, TaskSet(services.host))
     }
 
     /// Starts healing a file in the background, unless that is already in progress.
     package func begin(_ file: QuarantinedSSTable) {
-        state.withLock { state in
-            guard state.tasks[file.path] == nil else { return }
-            state.tasks[file.path] = services.host.startJob("self-healing", of: file.name) { [self] job in
-                await healWithRetries(file, job)
-                self.state.withLock { $0.tasks[file.path] = nil }
-                // The ranges may have become incomplete again just now.
-                if !Task.isCancelled, !isStopped, let again = current(file), again.generation == nil { begin(again) }
-            }
+        jobs.startJob("self-healing", of: file.name, key: file.path) { [self] job in
+            await healWithRetries(file, job)
+            // The ranges may have become incomplete again just now.
+            if let again = current(file), again.generation == nil { begin(again) }
         }
     }
 
     package func stop() async {
-        let running: [any BackgroundWork] = state.withLock { $0.tasks.sorted { $0.key < $1.key }.map(\.value) }
-        for work in running { work.cancel() }
+        jobs.close()
         // Streams run in tasks of the shards, which that cancellation does not reach.
-        state.withLock { $0.isStopped = true }
         for stream in services.receiver.progress() where stream.title == HealingAttempt.streamTitle {
             services.receiver.cancel(stream.id)
         }
-        for work in running { await work.wait() }
+        await jobs.stop()
     }
 
     /// Returns why the last attempt to heal a file has failed, also while the next one runs.
@@ -160,8 +153,6 @@ package final class RangeHealer: Sendable {
         services.engine.health.quarantinedSSTables.first { $0.path == file.path }
     }
 
-    private var isStopped: Bool { state.withLock { $0.isStopped } }
-
     // MARK: One attempt
 
     private func attempt(_ file: QuarantinedSSTable, _ mode: HealingAttempt.Mode) async throws -> LossOutcome {
@@ -195,7 +186,7 @@ package final class RangeHealer: Sendable {
                 metadata: metadata)
             return .lost
         }
-        let outcome: LossOutcome = try await HealingAttempt(file, mode, services) { self.isStopped }.run()
+        let outcome: LossOutcome = try await HealingAttempt(file, mode, services) { self.jobs.isClosed }.run()
         switch outcome {
         case .accepted:
             services.log.warning(

@@ -48,20 +48,12 @@ struct DiskWatch: Sendable {
         self.directories = (log.hasPrefix(data + "/") ? [data] : [data, log]).map { ($0, DiskActivity()) }
     }
 
-    func begin() -> any BackgroundWork {
-        services.host.background.run("watch the disk", on: services.host.loops[0]) {
-            let probes: [any BackgroundWork] = directories.map { beginProbes(of: $0.path, $0.activity) }
-            await watch()
-            for probe in probes { probe.cancel() }
-            for probe in probes { await probe.wait() }
-        }
-    }
-
-    private func beginProbes(of path: String, _ activity: DiskActivity) -> any BackgroundWork {
-        services.host.background.run("probe the disk", on: services.host.loops[0]) { [host = services.host] in
-            while await host.time.tick(DiskWatch.probeInterval) {
+    func start(in tasks: TaskSet) {
+        tasks.start("watch the disk") { await watch() }
+        for (path, activity) in directories {
+            tasks.periodically("probe the disk", key: path, every: DiskWatch.probeInterval) {
                 activity.begin()
-                do throws(DiskError) { try await host.disk.syncDirectory(path) } catch {
+                do throws(DiskError) { try await services.host.disk.syncDirectory(path) } catch {
                     // A disk that fails does not hang, and storage reports the errors of its own operations.
                 }
                 activity.end()

@@ -16,32 +16,30 @@ struct LegacyKeyMigration {
     private static let retryDelay: Duration = .seconds(5)
     private static let checkInterval: Duration = .seconds(3_600)
 
-    func start() -> any BackgroundWork {
-        host.background.run("put keys in order", on: host.loops[0]) {
-            var hasFailed = false
-            var pollCount = 0
-            while true {
-                var delay: Duration = LegacyKeyMigration.checkInterval
-                do {
-                    let count: Int = try await group.migrateLegacyKeys()
-                    pollCount += 1
-                    if count == 0, pollCount > 1 { return }
-                    if count > 0 {
-                        log.info("Moved rows whose keys had sets or maps out of order", metadata: ["rows": "\(count)"])
-                    }
-                } catch is CancellationError {
-                    return
-                } catch {
-                    if !hasFailed {
-                        log.warning(
-                            "Rows whose keys have sets or maps out of order cannot be moved yet",
-                            metadata: ["error": "\(StorageFailure.cqlError(error).message)"])
-                    }
-                    hasFailed = true
-                    delay = LegacyKeyMigration.retryDelay
+    func run() async {
+        var hasFailed = false
+        var pollCount = 0
+        while true {
+            var delay: Duration = LegacyKeyMigration.checkInterval
+            do {
+                let count: Int = try await group.migrateLegacyKeys()
+                pollCount += 1
+                if count == 0, pollCount > 1 { return }
+                if count > 0 {
+                    log.info("Moved rows whose keys had sets or maps out of order", metadata: ["rows": "\(count)"])
                 }
-                guard await host.time.tick(delay) else { return }
+            } catch is CancellationError {
+                return
+            } catch {
+                if !hasFailed {
+                    log.warning(
+                        "Rows whose keys have sets or maps out of order cannot be moved yet",
+                        metadata: ["error": "\(StorageFailure.cqlError(error).message)"])
+                }
+                hasFailed = true
+                delay = LegacyKeyMigration.retryDelay
             }
+            guard await host.time.tick(delay) else { return }
         }
     }
 }

@@ -12,17 +12,15 @@ struct MetadataLagWatch: Sendable {
     /// The polling interval on a node without peers.
     private static let idleInterval: Duration = .seconds(1)
 
-    func begin() -> any BackgroundWork {
-        host.background.run("watch metadata lag", on: host.loops[0]) {
-            defer { lag.recordHeartbeat(expectsAnother: false) }
-            while true {
-                let hasOthers: Bool = (metadata.current?.members.count ?? 0) > 1
-                lag.recordHeartbeat(expectsAnother: hasOthers)
-                guard await host.time.tick(hasOthers ? MetadataLag.heartbeat : MetadataLagWatch.idleInterval) else {
-                    return
-                }
-                condition.note(.metadata, lag.staleness?.reason)
+    func run() async {
+        defer { lag.recordHeartbeat(expectsAnother: false) }
+        while true {
+            let hasOthers: Bool = (metadata.current?.members.count ?? 0) > 1
+            lag.recordHeartbeat(expectsAnother: hasOthers)
+            guard await host.time.tick(hasOthers ? MetadataLag.heartbeat : MetadataLagWatch.idleInterval) else {
+                return
             }
+            condition.note(.metadata, lag.staleness?.reason)
         }
     }
 }

@@ -5,32 +5,19 @@ import Query
 package import Storage
 
 /// Measures this node's data size and gossips it, for `nodetool status`.
-package final class NodeLoad: Sendable {
+package enum NodeLoad {
     /// The sampling interval. The load is only informational, so it is gossiped only when it changes by over 1%.
     private static let interval: Duration = .seconds(5)
 
-    private let work: any BackgroundWork
-
-    /// Starts sampling in the background.
-    init(of engine: StorageEngine, _ metadata: MetadataLog, through gossip: GossipLoop, on host: Host) {
-        let time: any TimeSource = host.time
-        self.work = host.background.run("tell the load", on: host.loops[0]) {
-            var publishedByteCount: Int?
-            while true {
-                let byteCount: Int = await NodeLoad.byteCount(of: engine, metadata.current?.schema ?? Schema())
-                if publishedByteCount.map({ abs(byteCount - $0) > $0 / 100 }) ?? true {
-                    publishedByteCount = byteCount
-                    // Cassandra tools expect this value to have a decimal point.
-                    gossip.publish(.load, "\(byteCount).0")
-                }
-                guard await time.tick(NodeLoad.interval) else { return }
-            }
-        }
-    }
-
-    package func stop() async {
-        work.cancel()
-        await work.wait()
+    static func publish(of services: Node.Services) async {
+        var publishedByteCount: Int?
+        repeat {
+            let byteCount: Int = await byteCount(of: services.engine, services.metadata.current?.schema ?? Schema())
+            guard publishedByteCount.map({ abs(byteCount - $0) > $0 / 100 }) ?? true else { continue }
+            publishedByteCount = byteCount
+            // Cassandra tools expect this value to have a decimal point.
+            services.gossip.publish(.load, "\(byteCount).0")
+        } while await services.host.time.tick(interval)
     }
 
     /// Returns the total size of all tables, on disk and in memtables.

@@ -24,11 +24,11 @@ package protocol NodeManagement: Sendable {
     func attach(_ authenticator: Authenticator, catchUp: @escaping @Sendable () async -> StaleMetadata?)
     /// Called once all components exist, before the node accepts clients.
     func started(_ services: Node.Services, _ logs: NodeLog) async throws
-    /// Starts recording the metric history, before the node joins the ring. The node cancels the work when it stops.
-    func beginHistory(of services: Node.Services) -> any BackgroundWork
+    /// Starts recording the metric history, before the node joins the ring.
+    func startHistory(of services: Node.Services, in tasks: TaskSet)
     func schemaChanged(_ change: SchemaChange)
-    /// Starts periodic work, which the node cancels when it stops.
-    func beginMaintenance(on host: Host) -> any BackgroundWork
+    /// Runs until the task is canceled.
+    func expireSnapshots(on host: Host) async
     func nodeWillStop()
     func close() async
 }

@@ -166,8 +166,8 @@ extension NodeStart {
         func isFilling() -> Bool { services.engine.health.quarantinedSSTables.contains { $0.kind != .lost } }
         guard isFilling() else { return }
         storage.whenLost { services.healer.begin($0) }
-        for _ in 0..<Int(NodeStart.fillingTimeout / NodeStart.fillingPollInterval) where isFilling() {
-            try await host.time.sleep(for: NodeStart.fillingPollInterval)
+        try await host.time.poll(every: NodeStart.fillingPollInterval, within: NodeStart.fillingTimeout) {
+            !isFilling()
         }
     }
 

@@ -25,6 +25,8 @@ struct NodeStart {
     let storage: StorageWatch
     /// The components opened so far.
     let shutdownSequence = ShutdownSequence()
+    /// The periodic work that belongs to no component.
+    let watches: TaskSet
 
     /// How long a node looks for its cluster before startup fails.
     private static let joinTimeout: Duration = .seconds(60)
@@ -44,6 +46,8 @@ struct NodeStart {
         self.logs = logs
         self.log = logs.logger("node")
         self.storage = StorageWatch(logs.logger("storage"), host.time)
+        self.watches = TaskSet(host)
+        shutdownSequence.add(.watches) { [watches] in await watches.stop() }
     }
 
     /// - Parameter admin: notified when the node has started.
@@ -192,28 +196,25 @@ struct NodeStart {
     {
         services.repair.begin(
             membership.messages.service, services.gossip.liveness, host, configuration.continuousRepair)
-        let load = NodeLoad(of: services.engine, membership.metadata, through: services.gossip, on: host)
-        shutdownSequence.add(.load) { await load.stop() }
         let seedWatch = SeedWatch(
             metadata: membership.metadata, liveness: services.gossip.liveness, seeds: membership.seeds, host: host,
             condition: services.condition, log: logs.logger("cluster"), requestRestart: requestRestart)
         log.info(
             "Startup complete",
             metadata: ["cluster.name": "\(services.local.clusterName)", "host.id": "\(services.local.hostID)"])
-        let keyMigration = LegacyKeyMigration(group: services.group, host: host, log: log).start()
-        let upgrades = UpgradeWatch(services, logs.logger("cluster")).begin()
-        let certificates = CertificateWatch(admin.certificates, host, log).begin()
-        let backgroundTasks: [any BackgroundWork] = [
-            admin.beginMaintenance(on: host), seedWatch.begin(), keyMigration, upgrades, certificates,
-            MetadataLagWatch(
-                lag: services.coordination.lag, metadata: membership.metadata, condition: services.condition, host: host
-            ).begin(),
-            DiskWatch(services).begin(),
-        ].compactMap(\.self)
-        shutdownSequence.add(.backgroundTasks) {
-            for work in backgroundTasks { work.cancel() }
-            for work in backgroundTasks { await work.wait() }
-        }
+        let keyMigration = LegacyKeyMigration(group: services.group, host: host, log: log)
+        let upgrades = UpgradeWatch(services, logs.logger("cluster"))
+        let certificates = CertificateWatch(admin.certificates, host, log)
+        let lag = MetadataLagWatch(
+            lag: services.coordination.lag, metadata: membership.metadata, condition: services.condition, host: host)
+        watches.start("publish the load") { await NodeLoad.publish(of: services) }
+        watches.start("put keys in order") { await keyMigration.run() }
+        watches.start("watch upgrades") { await upgrades.run() }
+        watches.start("watch certificates") { await certificates.run() }
+        watches.start("remove old snapshots") { await admin.expireSnapshots(on: services.host) }
+        watches.start("watch seeds") { await seedWatch.run() }
+        watches.start("watch metadata lag") { await lag.run() }
+        DiskWatch(services).start(in: watches)
         return Node(services, admin, shutdownSequence)
     }
 
@@ -227,11 +228,7 @@ struct NodeStart {
         admin.slowRequests.setLogger(logs.logger("sessions"))
         services.startSlowRequestLog(admin.slowRequests, from: configuration)
         try await admin.started(services, logs)
-        let history: any BackgroundWork = admin.beginHistory(of: services)
-        shutdownSequence.add(.history) {
-            history.cancel()
-            await history.wait()
-        }
+        admin.startHistory(of: services, in: watches)
     }
 
     private func identity(_ folder: String) async throws -> LocalNode {
@@ -267,7 +264,7 @@ struct NodeStart {
         let identity: IdentityWatch
     }
 
-    private var founding: MetadataLog.Founding {
+    private var founding: MetadataSettings.Founding {
         switch configuration[.foundCluster] {
         case "always": .immediately
         case "never": .never
@@ -371,6 +368,8 @@ struct NodeStart {
             case .lost, .corrupt, .unreadable, .missing: repair.missed.noteUnknownLoss()
             default: break
             }
+        } saveMarks: {
+            await repair.saveMarks()
         }
         shutdownSequence.add(.hints) { await hints.close() }
         switch hints.loss {

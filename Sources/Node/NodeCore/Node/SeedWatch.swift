@@ -16,11 +16,7 @@ struct SeedWatch: Sendable {
     /// Called when the node must restart in order to join its seeds' cluster.
     let requestRestart: (@Sendable () -> Void)?
 
-    func begin() -> any BackgroundWork {
-        host.background.run("watch seeds", on: host.loops[0]) { await run() }
-    }
-
-    private func run() async {
+    func run() async {
         var backoff = Backoff(from: .seconds(2), to: .seconds(30))
         var reported: Set<UUID> = []
         var refused: Set<SocketAddress> = []

@@ -5,10 +5,8 @@ final class ShutdownSequence: Sendable {
     /// In shutdown order. In-flight client requests still need the peers, which disconnect once gossip announces the
     /// shutdown. Everything that writes stops before storage.
     enum Component: Int, CaseIterable {
-        case guardrails
-        case history, backgroundTasks, load, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery,
-            ring,
-            healer, streams, views, changes, metadata
+        case watches, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery
+        case ring, healer, streams, views, changes, metadata
         case identity, messages, archive, hints, storage, dataDirectory
     }
 

@@ -16,13 +16,9 @@ struct UpgradeWatch {
         self.log = log
     }
 
-    func begin() -> any BackgroundWork {
-        services.host.background.run("watch upgrades", on: services.host.loops[0]) { await run() }
-    }
-
     /// `upgrade_delay` runs on this node's monotonic clock, from when it saw the last node start. A wall clock that
     /// jumps ahead must not cut the rollback window short.
-    private func run() async {
+    func run() async {
         var seen: (due: Int64, at: UInt64)?
         while await services.host.time.tick(UpgradeWatch.period) {
             guard let current = services.metadata.current, current.formats < services.configuration.formats else {

@@ -110,6 +110,12 @@ package final class NodeRepair: Sendable {
         }
     }
 
+    /// Stores the marks of missed writes, and returns whether that has succeeded. On loop 0.
+    package func saveMarks() async -> Bool {
+        missed.spread(over: tables().map(\.id))
+        return (try? await missed.save()) != nil
+    }
+
     // MARK: The schema
 
     /// The shared tables and current members; nil before the node has found its cluster. The first call in an epoch

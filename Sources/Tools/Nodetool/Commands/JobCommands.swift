@@ -30,14 +30,15 @@ enum JobCommands {
         var table = TextTable(separator: "  ")
         table.add("node", "id", "job", "state", "progress", "time", "detail")
         for job in jobs {
-            let total: Double = job["total"].decimalValue
+            let (done, total): (Double, Double) = (job["done"].decimalValue, job["total"].decimalValue)
+            let count: String = done > 0 ? "\(job["done"].plainText) \(job["unit"].plainText)" : ""
             let error: String? = job["last_error"] == .null ? nil : "Last error: " + job["last_error"].plainText
             let details: [String?] = [job["waits_for"] == .null ? nil : job["waits_for"].plainText, error]
             table.add(
                 job["node"].plainText, job["id"].plainText,
                 [job["kind"].plainText, job["subject"].plainText].filter { !$0.isEmpty }.joined(separator: ": "),
                 job["state"].plainText,
-                total > 0 ? NumberText.decimal(100 * job["done"].decimalValue / total, places: 1) + "%" : "",
+                total > 0 ? NumberText.decimal(100 * done / total, places: 1) + "%" : count,
                 RepairText.duration(job["duration_ms"].integerValue),
                 details.compactMap { $0?.split(whereSeparator: \.isNewline).joined(separator: " ") }.joined(
                     separator: ". "))

@@ -10,6 +10,7 @@ import NodeCore
 import NodeRuntime
 import SimulatedHost
 import Simulation
+import Storage
 import TestSupport
 import Testing
 
@@ -17,9 +18,11 @@ import Testing
 @Suite struct BackgroundCostTests {
     private static let roundTrip: Duration = .milliseconds(80)
 
-    private func started(_ nodeCount: Int = 3, _ settings: [String: String] = [:]) throws -> SimulatedCluster {
+    private func started(_ nodeCount: Int = 3, _ settings: [String: String] = [:], shardCount: Int = 1) throws
+        -> SimulatedCluster
+    {
         let cluster = try SimulatedCluster(
-            seed: 1, nodeCount: nodeCount, shardCount: 1,
+            seed: 1, nodeCount: nodeCount, shardCount: shardCount,
             settings: ["continuous_repair": "false", "num_tokens": "16"].merging(settings) { $1 })
         try cluster.start()
         try cluster.run { cluster in
@@ -158,7 +161,102 @@ import Testing
         }
     }
 
-    @Test func concurrentSchemaChangesAllSucceedBesideAHungNode() throws {
+    @Test func aFailedStartKeepsTheMarksOfACrash() throws {
+        try started().run { cluster in
+            let node = cluster.nodes[2]
+            let working = node.configuration
+            try node.configuration.set("native_transport_port", "7000")
+            await #expect(throws: NetworkError.self) { try await node.restart() }
+            node.configuration = working
+            try await node.restart()
+            #expect(try await node.perform { !$0.services.repair.missed.isEmpty })
+        }
+    }
+
+    @Test func aManualRepairClearsTheMarksOfANodeWithoutContinuousRepair() throws {
+        try started(6).run { cluster in
+            @Sendable func markedShare() async throws -> Double {
+                try await cluster.nodes[5].perform { node in
+                    let repair = node.services.repair
+                    let tables = repair.tables().filter { $0.keyspace == "k" }
+                    return TokenRanges(repair.missed.tokens(of: tables[0].id)).share
+                }
+            }
+            try await cluster.insert((0..<50).map { ($0, 0) }, "v", through: 5)
+            try await cluster.whileDown(5) {}
+            #expect(try await markedShare() > 0.99)
+            try await cluster.letTimePass(.seconds(10))
+            try await cluster.repair(at: "/repair/cluster")
+            try await cluster.waitUntil("the marks are cleared", within: 10) { try await markedShare() == 0 }
+        }
+    }
+
+    /// Each shard has long runs of leaves, of which it hashes a few in a time slice.
+    @Test func aThrottledRepairReadsItsDataAboutOnce() throws {
+        let (count, value) = (8_000, String(repeating: "x", count: 1_000))
+        try started(3, ["repair_throughput": "16KiB/s"], shardCount: 8).run { cluster in
+            try await cluster.insert((0..<count).map { ($0, 0) }, value)
+            let read = try await cluster.repair([.init("kind", "full")])["bytes_read"].integerValue
+            #expect(read <= 2 * 3 * count * value.count)
+        }
+    }
+
+    /// The rows would fit into one page of hashes, which the throttle would hold back beyond the timeout.
+    @Test func largeRowsAreComparedInSeveralPages() throws {
+        try started(3, ["hinted_handoff_enabled": "false"]).run { cluster in
+            let value = String(repeating: "x", count: 1 << 20)
+            try await cluster.whileDown(2) {
+                for id in 0..<5 { try await cluster.insert((0..<8).map { (id, $0) }, value) }
+            }
+            let pages = try await cluster.nodes[0].perform { node in
+                let services = node.services
+                let table = try #require(services.metadata.current?.schema.table("k", "t")).id
+                return try await services.coordination.replica.run(on: 0) { shard in
+                    let frame = HashFrame(nowSeconds: 0, purgeSeconds: HashFrame.hashesAll)
+                    let writer = RowHashPageWriter(frame, after: nil)
+                    try await writer.fill(
+                        from: try #require(shard.store.table(table)).cursor(ReadCommand(partitions: .all)))
+                    return writer.page()
+                }
+            }
+            #expect(pages.covered != nil && pages.partitions.flatMap(\.rows).count == 32)
+            #expect(try await cluster.repair()["rows_streamed"] == .integer(40))
+        }
+    }
+
+    @Test(.enabled(if: runsLongTests)) func repliesThatFillASendQueueDoNotStallARepair() throws {
+        try started(3, ["hinted_handoff_enabled": "false", "internode_compression": "none"]).run { cluster in
+            try await cluster.whileDown(2) {
+                for id in 0..<12 {
+                    try await cluster.insert((0..<16).map { (id, $0) }, String(repeating: "x", count: 1 << 20))
+                }
+            }
+            cluster.setLinks(roundTrip: Self.roundTrip, bytesPerSecond: 10_000_000)
+            #expect(try await cluster.duration { try await cluster.repair([.init("jobs", "4")]) } < .seconds(300))
+        }
+    }
+
+    @Test func aTypeAndItsTableCanBeCreatedAtOnceOnOneNode() throws {
+        try started(1).run { cluster in
+            let connection = try await cluster.clients.connect(to: cluster.nodes[0])
+            let texts = [
+                "TABLE k.a (id int PRIMARY KEY)", "TABLE k.b (id int PRIMARY KEY)", "TYPE k.u (f int)",
+                "TABLE k.c (id int PRIMARY KEY, v frozen<u>)",
+            ]
+            let step = SimulatedLatency(minimum: .milliseconds(20), maximum: .milliseconds(20))
+            cluster.nodes[0].machine.disk.faults.latency = step
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for text in texts {
+                    group.addTask { _ = try await connection.query("CREATE " + text) }
+                    try await cluster.letTimePass(.milliseconds(2))
+                }
+                try await group.waitForAll()
+            }
+            #expect(try await cluster.execute("SELECT v FROM k.c", .one).isEmpty)
+        }
+    }
+
+    @Test(arguments: [.zero, roundTrip]) func concurrentSchemaChangesAllSucceedBesideAHungNode(delay: Duration) throws {
         let nodeCount = runsLongTests ? 20 : 6
         try started(nodeCount, ["num_tokens": "2"]).run { cluster in
             let first = try await cluster.nodes[0].perform { $0.services.metadata.epoch }
@@ -168,6 +266,7 @@ import Testing
             let hung = cluster.nodes[
                 try #require(cluster.nodes.firstIndex { $0.running.map { NodeID($0.services.local.hostID) } == usher })]
             live.removeAll { cluster.nodes[$0] === hung }
+            if delay > .zero { cluster.setLinks(roundTrip: delay) }
             hung.machine.suspend()
             try await withThrowingTaskGroup(of: Void.self) { group in
                 for number in 0..<200 {
@@ -207,8 +306,10 @@ extension SimulatedCluster {
     func admin(_ node: Int) -> AdminClient { AdminClient("127.0.0.1", port: 7_199, host: nodes[node].machine.host) }
 
     @discardableResult
-    fileprivate func repair() async throws -> JSONValue {
-        let report = try await admin(0).operate("/repair", [.init("keyspace", "k")]) { _ in }
+    fileprivate func repair(_ options: [HTTPRequest.Parameter] = [], at path: String = "/repair") async throws
+        -> JSONValue
+    {
+        let report = try await admin(0).operate(path, [.init("keyspace", "k")] + options) { _ in }
         #expect(report.state == .done)
         return report.result
     }

@@ -93,7 +93,8 @@ import Testing
         }
         let ports = PortSecurity(configuration, host, logs.logger("node"), certificates)
         _ = try run { try await ports.clients() }
-        #expect(CertificateWatch(certificates, host, logs.logger("node")).begin() != nil)
+        let watch = CertificateWatch(certificates, host, logs.logger("node"))
+        host.background.run("watch certificates", on: host.loops[0]) { await watch.run() }
         try world.run(for: .seconds(1))
     }
 
