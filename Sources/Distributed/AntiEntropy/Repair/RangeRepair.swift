@@ -29,6 +29,8 @@ final class RangeRepair {
     /// How many leaves the next call asks for. A replica's shards hash at once, and lose what lies beyond the first leaf
     /// that one of them has not reached in its time slice.
     private var leafLimit: Int = 64
+    /// The factor by which that grows. It falls once a time slice has been too short.
+    private var growth: Int = 8
     /// The mutations that wait to be sent, by replica.
     private var outgoing: [Int: [[UInt8]]] = [:]
     /// By replica: the oldest completed truncation that it reported while the `outgoing` data was fetched.
@@ -128,7 +130,8 @@ final class RangeRepair {
             fail(target.replicas[responses.firstIndex(where: \.hashes.isEmpty) ?? 0], "It returned no hashes")
             return ([], 0)
         }
-        leafLimit = leaves.count < leafLimit ? leaves.count : min(2 * leafLimit, RepairReplica.leafLimit)
+        if leaves.count < leafLimit { growth = 2 }
+        leafLimit = leaves.count < leafLimit ? leaves.count : min(growth * leafLimit, RepairReplica.leafLimit)
         rest = end < pending.upperBound ? Token(ordinal: end.ordinal + 1)...pending.upperBound : nil
         let hashes: [[LeafHash]] = responses.map { Array($0.hashes.prefix(leaves.count)) }
         for index in leaves.indices {

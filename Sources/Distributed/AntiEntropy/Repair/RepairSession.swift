@@ -33,7 +33,7 @@ package final class RepairSession {
     private let cuts: RepairFlushTimes?
     /// Receives the index of a target, its counts since the last call, and its completed fraction, from 0 to 1.
     package var progress: (Int, RepairCounts, Double) -> Void = { _, _, _ in }
-    /// Whether to leave all open ranges to a later session. It is asked after each round.
+    /// Whether to leave all open ranges to a later session. It is asked after each step.
     var isPaused: () -> Bool = { false }
     /// Receives the index of a target and the differences of each page that has any.
     var foundDifferences: (Int, [RowDifference]) -> Void = { _, _ in }
@@ -61,7 +61,7 @@ package final class RepairSession {
             try await cut(open)
             let expiry = Deadline(RepairFlushTimes.lifetime, time)
             while !open.isEmpty {
-                try await compare(open)
+                guard try await compare(open) else { return left + open.map(\.index) }
                 let compared: [RangeRepair] = open.filter(\.isCompared)
                 try await mark(compared)
                 open.removeAll(where: \.isCompared)
@@ -118,7 +118,8 @@ package final class RepairSession {
     }
 
     /// Compares the next leaves of as many ranges as one round trip allows, and repairs those that differ.
-    private func compare(_ ranges: [RangeRepair]) async throws(RepairFailure) {
+    /// Returns false if a pause has interrupted that, so that none of the ranges may be marked.
+    private func compare(_ ranges: [RangeRepair]) async throws(RepairFailure) -> Bool {
         try await channel.advance(ranges.compactMap { $0.nextLeaves(strategy.mode) }, in: hashGroups)
         var spans: [(range: RangeRepair, span: RowSpan)] = []
         var differingCount: Int = 0
@@ -132,8 +133,9 @@ package final class RepairSession {
         let exchange = RowExchange(
             channel: channel, isPreview: strategy.isPreview, found: { [self] in foundDifferences($0.index, $1) },
             progress: { [self] in report($0, share: 0) })
-        try await exchange.run(spans)
+        guard try await exchange.run(spans, isPaused: isPaused) else { return false }
         for range in ranges where range.hasBegun { report(range, share: range.doneShare) }
+        return true
     }
 
     private func report(_ range: RangeRepair, share: Double) {

@@ -54,7 +54,8 @@ struct RowExchange {
     /// Called when the counts of a range have changed.
     let progress: (RangeRepair) -> Void
 
-    func run(_ spans: [(range: RangeRepair, span: RowSpan)]) async throws(RepairFailure) {
+    /// Returns false if a pause has left some of the spans.
+    func run(_ spans: [(range: RangeRepair, span: RowSpan)], isPaused: () -> Bool) async throws(RepairFailure) -> Bool {
         var waiting: ArraySlice<(range: RangeRepair, span: RowSpan)> = spans[...]
         var open: [Comparison] = []
         while true {
@@ -62,7 +63,7 @@ struct RowExchange {
             while open.count < RowExchange.spanLimit, let (range, span) = waiting.popFirst() {
                 if range.failure == nil { open.append(comparison(of: span, in: range)) }
             }
-            if open.isEmpty { return }
+            if open.isEmpty || isPaused() { return open.isEmpty }
             try await channel.advance(open.map(\.call))
             var (pages, next): ([Page], [Comparison]) = ([], [])
             for asked in open {

@@ -82,7 +82,7 @@ extension TableStore {
             while end < leaves.count, mode != .cached || hashCache.tree.leaf(leaves[end], frame) == nil { end += 1 }
             let scan = HashScan(Array(leaves[index..<end]), frame, deadline: deadline)
             let version: UInt64 = hashCache.version
-            let cursor: ReadCursor = fileCursor(scan.command, bypassesCache: end - index > 64)
+            let cursor: ReadCursor = fileCursor(scan.command, bypassesCache: end - index >= min(65, leaves.count))
             shard.maintenance.scheduler.scheduleReport()
             try await scan.run(cursor, time: shard.host.time, throttle: shard.hashThrottle)
             if mode == .verify {

@@ -33,9 +33,9 @@ import Testing
         return cluster
     }
 
-    @Test func scatteredDifferencesShareTheirRoundTrips() throws {
+    @Test(arguments: ["1", "16"]) func scatteredDifferencesShareTheirRoundTrips(tokenCount: String) throws {
         let count = runsLongTests ? 200_000 : 20_000
-        try started(3, ["hinted_handoff_enabled": "false"]).run { cluster in
+        try started(3, ["hinted_handoff_enabled": "false", "num_tokens": tokenCount]).run { cluster in
             try await cluster.insert((0..<count).map { ($0, 0) }, "old")
             cluster.setLinks(roundTrip: Self.roundTrip)
             let equal = try await cluster.duration { try await cluster.repair() }
