@@ -75,13 +75,10 @@ package final class CounterCoordinator: @unchecked Sendable {
                     if outcome == .overloaded { lastFailure = .overloaded }
                     continue
                 }
-                // The leader waits for the level, which takes longer than a write if it needs a distant or slow replica.
-                if level == .all || !level.isDatacenterLocal && plan.set.counts.count > 1 { link.leaveUntimed() }
                 let request: CounterRequest = CounterRequest(
                     level: level, limitMilliseconds: remaining - min(remaining / 10, 250), deltas: deltas,
                     incarnation: view.messages.formats >= .backups ? incarnation : nil)
-                request.write(to: &link.output)
-                link.end()
+                finish(request, on: link, to: node, plan)
                 return try checkLeaderResponse(await leader.wait(), level, rule, node)
             } catch {
                 guard case .unavailable = error else {
@@ -101,6 +98,26 @@ package final class CounterCoordinator: @unchecked Sendable {
             }
         }
         throw lastFailure
+    }
+
+    /// Sends a request that has been begun on a link.
+    private func finish(_ request: CounterRequest, on link: PeerLink, to leader: NodeID, _ plan: ReplicaPlan) {
+        // The leader waits for the level, which takes longer than a write if it needs a distant or slow replica.
+        let isUntimed: Bool = request.level == .all || !request.level.isDatacenterLocal && plan.set.counts.count > 1
+        if isUntimed { link.leaveUntimed() }
+        request.write(to: &link.output)
+        link.end()
+        if isUntimed { view.messages.examine(leader) }
+    }
+
+    /// Whether this node should leave a forwarded update to another replica, because its disk is slow. A coordinator that
+    /// shares no range with it may not know that.
+    func declines(_ deltas: [UInt8], _ plan: ReplicaPlan) -> Bool {
+        if view.localHealth == .healthy { return false }
+        let table: TableStore? = UUID(deltas.span.bytes).flatMap { replica.store.table($0) }
+        guard table?.writeStages.contains(.feed) == false else { return false }
+        let healthy: UInt64 = view.ranking(view.writable(of: plan) & plan.readers, of: plan).healthy & ~plan.localBit
+        return Positions(healthy).contains { plan.set.isLocal[$0] }
     }
 
     /// - Throws: `.unavailable` if too few replicas accept writes.

@@ -61,8 +61,13 @@ package final class CounterVerbs: RequestHandler, @unchecked Sendable {
             var failure: CoordinationFailure?
             do {
                 try await node.run(on: shard) { _ in
+                    let plan: ReplicaPlan = try view.plan(for: table, token)
+                    if coordinator.declines(request.deltas, plan) {
+                        throw CoordinationFailure.unavailable(
+                            request.level, required: plan.writeRule(request.level).needed, alive: 0)
+                    }
                     try await coordinator.lead(
-                        request.deltas, try view.plan(for: table, token), request.level,
+                        request.deltas, plan, request.level,
                         timeoutMilliseconds: request.limitMilliseconds, incarnation: request.incarnation, trace: trace)
                 }
             } catch let known as CoordinationFailure {

@@ -30,10 +30,12 @@ struct WriteBacklog {
     }
 
     /// Whether any peer can be above its limit.
-    var isLarge: Bool { byteCount > limitPerPeer }
+    func isLarge(_ view: ClusterView) -> Bool { byteCount > limitPerPeer || count > 1_024 && view.messages.isCrowded }
 
-    /// When many peers lag, as in a slow region, each gets less, so that the total does not grow with the cluster.
-    func isFull(_ link: PeerLink) -> Bool {
+    /// When many peers lag, as in a slow region, each gets less, so that the total does not grow with the cluster. Small
+    /// writes run out of request slots before bytes, and requests to healthy peers need those slots too.
+    func isFull(_ link: PeerLink, _ view: ClusterView) -> Bool {
         link.backlogByteCount > (byteCount > 4 * limitPerPeer ? limitPerPeer / 64 : limitPerPeer)
+            || view.messages.isCrowded && link.backlogByteCount > 64 * WriteBacklog.overheadByteCount
     }
 }

@@ -60,7 +60,7 @@ extension WriteCoordinator {
             quorum.failed | view.ranking(alive, of: plan).unusable | (view.localHealth == .stalled ? plan.localBit : 0)
         var kept: UInt64 = alive
         var full: UInt64 = Positions(alive & ~plan.localBit).reduce(0) {
-            backlog.isFull(plan.link(at: $1, of: view.messages)) ? $0 | 1 << UInt64($1) : $0
+            backlog.isFull(plan.link(at: $1, of: view.messages), view) ? $0 | 1 << UInt64($1) : $0
         }
         func byteCount(_ position: Int) -> Int { plan.link(at: position, of: view.messages).backlogByteCount }
         while let worst = Positions(full).max(by: { byteCount($0) < byteCount($1) }) {

@@ -238,7 +238,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         _ mutation: RawSpan, _ plan: ReplicaPlan, _ alive: UInt64, _ operation: WriteOperation,
         _ timeoutMilliseconds: UInt32
     ) {
-        let alive: UInt64 = backlog.isLarge ? withoutLaggards(alive, plan, operation.quorum) : alive
+        let alive: UInt64 = backlog.isLarge(view) ? withoutLaggards(alive, plan, operation.quorum) : alive
         var relayed: UInt64 = 0
         for group in plan.remoteGroups where (group & alive).nonzeroBitCount > 1 {
             relayed |= relay(mutation, to: group & alive, plan, operation, timeoutMilliseconds)

@@ -89,6 +89,9 @@ package final class RequestTable {
         link >= 0 && Int(link) < links.count ? Int(links[Int(link)].count) : 0
     }
 
+    /// Whether half of the slots are in use.
+    var isCrowded: Bool { count > limit / 2 }
+
     /// Allocates a slot for a request. Returns its ID, or 0 if a limit is reached.
     package func add(
         _ receiver: any ReplyReceiver, tag: UInt64, link: Int32, kind: RequestClass = .untimed, now: UInt64,

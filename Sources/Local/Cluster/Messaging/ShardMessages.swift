@@ -327,6 +327,9 @@ public final class ShardMessages: @unchecked Sendable {
         links.counter(of: node, lane, isMember: knows(node))
     }
 
+    /// Whether this loop has half of the outstanding requests that it may have.
+    package var isCrowded: Bool { requests.isCrowded }
+
     var traffic: [PeerTraffic] { links.traffic(with: requests) }
 
     /// Reports that a peer has a later epoch.

@@ -214,6 +214,9 @@ extension MetadataLog {
     /// the edit, and requests wait for an epoch that this node has seen in a message.
     func recover(_ epoch: UInt64) async {
         guard await host.time.tick(settings.voteTimeout), self.epoch < epoch, latecomers == nil else { return }
+        // While the disk hangs, each attempt would leave this node's own vote waiting.
+        guard await lock(.write, until: Deadline(settings.voteTimeout, host.time)) else { return }
+        unlock(.write)
         await lock(.propose)
         defer { unlock(.propose) }
         var round: UInt64 = 1

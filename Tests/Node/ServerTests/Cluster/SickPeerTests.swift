@@ -61,6 +61,62 @@ import Views
         }
     }
 
+    private func twoRegions(nodeCount: Int, _ table: String) throws -> SimulatedCluster {
+        let shape = ClusterShape(twoDatacentersOf: nodeCount, replicationFactor: 3, rackCount: 3)
+        let cluster = try SimulatedCluster(seed: 1, shape: shape, shardCount: 1)
+        try cluster.start()
+        try cluster.run { cluster in
+            try await cluster.execute(
+                "CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 3, 'dc2': 3}")
+            try await cluster.execute(table)
+            try await cluster.letTimePass(.seconds(3))
+        }
+        return cluster
+    }
+
+    @Test func smallWritesForASlowRegionLeaveRequestSlotsForLocalOnes() throws {
+        try twoRegions(nodeCount: 6, WriteFixture.table).run { cluster in
+            for node in cluster.nodes[3...] {
+                cluster.world.network.changeLink(from: node.machine, to: cluster.nodes[0].machine) {
+                    $0.latency = SimulatedLatency(minimum: .milliseconds(1_800), maximum: .milliseconds(1_800))
+                }
+            }
+            let connection = try await cluster.clients.connect(to: cluster.nodes[0])
+            let insert = try await connection.prepare("INSERT INTO k.t (id, c, v) VALUES (?, 0, 'v')")
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for worker in 0..<256 {
+                    group.addTask {
+                        for _ in 0..<100 {
+                            _ = try await connection.execute(
+                                insert, values: [Int32(worker)], options: QueryOptions(consistency: .localQuorum))
+                        }
+                    }
+                }
+                try await group.waitForAll()
+            }
+        }
+    }
+
+    /// Nodes 0 and 3 are in one rack, so they share no range, and node 0 sees only the counter updates that node 3 leads.
+    @Test(arguments: [false, true]) func countersAvoidASlowLeaderInAnotherRange(hasSlowDisk: Bool) throws {
+        try twoRegions(nodeCount: 12, "CREATE TABLE k.t (id int PRIMARY KEY, n counter)").run { cluster in
+            let slow = SimulatedLatency(minimum: .milliseconds(400), maximum: .milliseconds(400))
+            if hasSlowDisk { cluster.nodes[3].machine.disk.faults.latency = slow }
+            for node in cluster.nodes where !hasSlowDisk && node !== cluster.nodes[3] {
+                cluster.world.network.changeLink(from: cluster.nodes[3].machine, to: node.machine) { $0.latency = slow }
+            }
+            let connection = try await cluster.clients.connect(to: cluster.nodes[0])
+            let update = try await connection.prepare("UPDATE k.t SET n = n + 1 WHERE id = ?")
+            for step in 0..<600 {
+                let start = cluster.world.nowNanoseconds
+                _ = try await connection.execute(
+                    update, values: [Int32(step)], options: QueryOptions(consistency: .quorum))
+                try #require(step < 300 || cluster.world.nowNanoseconds - start < 100_000_000)
+                try await cluster.letTimePass(.milliseconds(20))
+            }
+        }
+    }
+
     @Test(arguments: [70_000, 200_000]) func largeUpdatesForASlowReplicaDoNotFillTheViewBacklog(size: Int) throws {
         let view =
             "CREATE MATERIALIZED VIEW k.m AS SELECT * FROM k.t WHERE id IS NOT NULL AND c IS NOT NULL "
