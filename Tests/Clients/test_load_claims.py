@@ -3,8 +3,6 @@
 import contextlib
 import itertools
 import json
-import os
-import pathlib
 import re
 import signal
 import socket
@@ -12,6 +10,7 @@ import socketserver
 import struct
 import subprocess
 import threading
+import time
 import urllib.request
 
 import pytest
@@ -66,9 +65,9 @@ def coordinated_writes(cluster, number):
     return sum(map(int, found))
 
 
-def cpu_ticks(processes):
-    fields = [pathlib.Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split() for process in processes]
-    return sum(int(each[11]) + int(each[12]) for each in fields)
+def cpu_seconds(processes):
+    """Reads each process's CPU clock. /proc has only whole ticks, whose rounding can exceed the setup's time."""
+    return sum(time.clock_gettime((~process << 3) | 2) for process in processes)
 
 
 @pytest.mark.parametrize("routing", ["", "--token-aware"])
@@ -88,10 +87,10 @@ def test_cpu_time_is_that_of_the_targets(cluster):
     load = "batch --replication-factor 3 --consistency ALL --count"
     for number, process in enumerate(cluster.processes(), 1):
         assert bench(cluster, f"{load} 1", nodes=[number])["setup"]["server_pids"] == [process]
-    before = cpu_ticks(cluster.processes())
+    before = cpu_seconds(cluster.processes())
     done = bench(cluster, f"{load} 3000")
-    counted = cpu_ticks(cluster.processes()) - before
-    reported = round(done["server_cpu_us"] * done["requests"] / 1e6 * os.sysconf("SC_CLK_TCK"))
+    counted = cpu_seconds(cluster.processes()) - before
+    reported = done["server_cpu_us"] * done["requests"] / 1e6
     assert counted / 2 < reported <= counted, "the kernel's count includes the setup"
 
 
