@@ -15,7 +15,7 @@ extension GuardrailCheck {
         try checkStatement(statement, schema, context)
         let transition: SchemaTransition? = try SchemaTransition.applying(statement, to: schema, context: context)
         if let transition, let event = transition.event, !SystemKeyspaceNames.isSystem(event.keyspace),
-            let keyspace = transition.schema.keyspace(event.keyspace)
+            let keyspace = transition.unversioned.keyspace(event.keyspace)
         {
             try checkResult(of: statement, keyspace)
         }

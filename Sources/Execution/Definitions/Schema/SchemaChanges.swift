@@ -72,11 +72,11 @@ package final class SchemaChanges: SchemaStatements {
             if let creator { try SchemaChanges.authorize(statement, keyspace, by: creator, before.access, schema) }
             let transition: SchemaTransition? = try self.transition(
                 statement, schema, context, before.members, guardrails)
-            if let transition { try SchemaChanges.checkReplicationChange(before, transition.schema) }
+            if let transition { try SchemaChanges.checkReplicationChange(before, transition.unversioned) }
             lastTransition.withLock { $0 = transition }
             guard let transition, transition.event != nil else { return nil }
             var after: ClusterMetadata = before
-            after.set(ChangeConsumers.installed(in: transition.schema))
+            after.set(ChangeConsumers.installed(in: transition.unversioned))
             SchemaChanges.updatePermissions(transition, by: creator, &after)
             return after
         }

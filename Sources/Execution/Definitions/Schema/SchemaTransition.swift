@@ -14,8 +14,8 @@ package struct SchemaTransition: Equatable, Sendable {
         package let after: TableDefinition
     }
 
-    /// The new schema. It equals the old one if nothing changes.
-    package let schema: Schema
+    /// The new schema, still with the old version, which takes a digest of all keyspaces to replace.
+    let unversioned: Schema
     /// The event for clients. Nil if nothing changes, in which case the result is void.
     package let event: SchemaChange?
     /// Warnings for the client that issued the statement.
@@ -96,11 +96,18 @@ package struct SchemaTransition: Equatable, Sendable {
         }
     }
 
+    /// The new schema. It equals the old one if nothing changes.
+    package var schema: Schema {
+        var versioned: Schema = unversioned
+        if event != nil { versioned.version = SchemaCodec.contentVersion(of: versioned) }
+        return versioned
+    }
+
     private init(from schema: Schema, _ change: SchemaChangeApplier.Outcome) {
         let name: String = change.event.keyspace
         let before: KeyspaceDefinition? = schema.keyspaces[name]
         guard before != change.keyspace else {
-            self.schema = schema
+            self.unversioned = schema
             self.event = nil
             self.warnings = change.warnings
             self.createdTables = []
@@ -111,8 +118,7 @@ package struct SchemaTransition: Equatable, Sendable {
         var next: Schema = schema
         next.keyspaces[name] = change.keyspace
         next.epoch = schema.epoch &+ 1
-        next.version = SchemaCodec.contentVersion(of: next)
-        self.schema = next
+        self.unversioned = next
         self.event = change.event
         self.warnings = change.warnings
         let tables = TableDifference(from: before, to: change.keyspace)

@@ -46,6 +46,6 @@ public struct Schema: Hashable, Sendable {
 
     /// The keyspaces, sorted by name.
     public var sortedKeyspaces: [KeyspaceDefinition] {
-        keyspaces.keys.sorted(by: precedes).compactMap { keyspaces[$0] }
+        zip(keyspaces.keys, keyspaces.indices).sorted { precedes($0.0, $1.0) }.map { keyspaces.values[$0.1] }
     }
 }

@@ -290,5 +290,5 @@ struct SchemaEncoder: ~Copyable {
 
 /// Orders names by their UTF-8 bytes, which is independent of Unicode tables.
 func precedes(_ left: String, _ right: String) -> Bool {
-    left.utf8.lexicographicallyPrecedes(right.utf8)
+    ByteOrder.compare(left.utf8.span.bytes, right.utf8.span.bytes) < 0
 }
