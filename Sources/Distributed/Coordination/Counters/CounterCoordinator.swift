@@ -58,7 +58,8 @@ package final class CounterCoordinator: @unchecked Sendable {
         var remaining: UInt32 = timeoutMilliseconds
         var lastFailure = CoordinationFailure.unavailable(level, required: rule.needed, alive: 0)
         let allowed: UInt64 = view.writable(of: plan) & plan.readers & (level.isDatacenterLocal ? rule.members : .max)
-        for position in hasFeed ? commonLeaders.order(plan, allowed, level) : leaders(plan, allowed) {
+        let order: [Int] = hasFeed ? commonLeaders.order(plan, allowed, level) : leaders(plan, allowed, level)
+        for (attempt, position) in order.enumerated() {
             let node: NodeID = plan.set.node(at: position)
             do throws(CoordinationFailure) {
                 if node == view.local {
@@ -75,9 +76,10 @@ package final class CounterCoordinator: @unchecked Sendable {
                     if outcome == .overloaded { lastFailure = .overloaded }
                     continue
                 }
-                let request: CounterRequest = CounterRequest(
+                var request: CounterRequest = CounterRequest(
                     level: level, limitMilliseconds: remaining - min(remaining / 10, 250), deltas: deltas,
                     incarnation: view.messages.formats >= .backups ? incarnation : nil)
+                request.mayDecline = order[(attempt + 1)...].contains(position)
                 finish(request, on: link, to: node, plan)
                 return try checkLeaderResponse(await leader.wait(), level, rule, node)
             } catch {
@@ -100,24 +102,18 @@ package final class CounterCoordinator: @unchecked Sendable {
         throw lastFailure
     }
 
-    /// Sends a request that has been begun on a link.
-    private func finish(_ request: CounterRequest, on link: PeerLink, to leader: NodeID, _ plan: ReplicaPlan) {
-        // The leader waits for the level, which takes longer than a write if it needs a distant or slow replica.
-        let isUntimed: Bool = request.level == .all || !request.level.isDatacenterLocal && plan.set.counts.count > 1
-        if isUntimed { link.leaveUntimed() }
-        request.write(to: &link.output)
-        link.end()
-        if isUntimed { view.messages.examine(leader) }
+    /// Whether the leader takes longer than a write does, because it waits for a distant or slow replica. Its response then
+    /// says nothing about its health.
+    private func isUntimed(_ level: Consistency, _ plan: ReplicaPlan) -> Bool {
+        level == .all || !level.isDatacenterLocal && plan.set.counts.count > 1
     }
 
-    /// Whether this node should leave a forwarded update to another replica, because its disk is slow. A coordinator that
-    /// shares no range with it may not know that.
-    func declines(_ deltas: [UInt8], _ plan: ReplicaPlan) -> Bool {
-        if view.localHealth == .healthy { return false }
-        let table: TableStore? = UUID(deltas.span.bytes).flatMap { replica.store.table($0) }
-        guard table?.writeStages.contains(.feed) == false else { return false }
-        let healthy: UInt64 = view.ranking(view.writable(of: plan) & plan.readers, of: plan).healthy & ~plan.localBit
-        return Positions(healthy).contains { plan.set.isLocal[$0] }
+    /// Sends a request that has been begun on a link.
+    private func finish(_ request: CounterRequest, on link: PeerLink, to leader: NodeID, _ plan: ReplicaPlan) {
+        if isUntimed(request.level, plan) { link.leaveUntimed() }
+        request.write(to: &link.output)
+        link.end()
+        if isUntimed(request.level, plan) { view.messages.examine(leader) }
     }
 
     /// - Throws: `.unavailable` if too few replicas accept writes.
@@ -139,11 +135,14 @@ package final class CounterCoordinator: @unchecked Sendable {
 
     /// Returns the candidate leaders, best first. The healthy ones of the local datacenter are shuffled to spread the load.
     /// There is no spare for a slow leader, because it may still apply the update.
-    private func leaders(_ plan: ReplicaPlan, _ alive: UInt64) -> [Int] {
+    ///
+    /// This node may not know that the first has a slow disk. That one is then listed again at the end, and may decline before.
+    private func leaders(_ plan: ReplicaPlan, _ alive: UInt64, _ level: Consistency) -> [Int] {
         let ranking: ReplicaRanking = view.ranking(alive, of: plan)
         var random = EntropyGenerator(host.entropy)
         let first: [Int] = Positions(ranking.healthy).filter { plan.set.isLocal[$0] }.shuffled(using: &random)
-        return first + ranking.order.filter { !first.contains($0) }
+        let mayDecline: Bool = first.count > 1 && isUntimed(level, plan) && view.messages.formats >= .decliningLeaders
+        return first + ranking.order.filter { !first.contains($0) } + first.prefix(mayDecline ? 1 : 0)
     }
 
     private func checkLeaderResponse(

@@ -5,18 +5,18 @@ import Primitives
 
 /// A counter write that a coordinator forwards to its leader.
 ///
-///     request := format u8 (1) · level u16 · limit u32 · mutation of deltas · [incarnation u64]
+///     request := format u8 (1, or 2 if the leader may decline) · level u16 · limit u32 · mutation of deltas · [incarnation u64]
 ///
 /// `limit` is the leader's timeout in milliseconds. It is slightly shorter than the coordinator's, so that the leader's
 /// report on its replicas arrives in time.
 struct CounterRequest {
-    private static let format: UInt8 = 1
-
     let level: Consistency
     let limitMilliseconds: UInt32
     let deltas: [UInt8]
     /// The table incarnation that the deltas were encoded for. Release 1.10 ignores it and does not send it.
     let incarnation: UInt64?
+    /// Whether a leader with a slow disk should leave the update to another replica.
+    var mayDecline: Bool = false
 
     init(level: Consistency, limitMilliseconds: UInt32, deltas: [UInt8], incarnation: UInt64?) {
         self.level = level
@@ -27,13 +27,14 @@ struct CounterRequest {
 
     init(_ body: RawSpan) throws(DecodingError) {
         var reader = ByteReader(body)
-        guard try reader.readUInt8() == CounterRequest.format else {
+        let format: UInt8 = try reader.readUInt8()
+        guard format == 1 || format == 2 else {
             throw .invalid(offset: 0, what: "a counter write of an unknown format")
         }
         guard let level = Consistency(rawValue: try reader.readUInt16()), !level.isSerial, level != .any else {
             throw .invalid(offset: 1, what: "an invalid consistency level for a counter write")
         }
-        self.level = level
+        (self.level, self.mayDecline) = (level, format == 2)
         self.limitMilliseconds = try reader.readUInt32()
         let hasIncarnation: Bool = CounterRequest.endsWithIncarnation(reader.rest)
         self.deltas = try reader.readArray(reader.remaining - (hasIncarnation ? 8 : 0))
@@ -49,7 +50,7 @@ struct CounterRequest {
     }
 
     func write(to writer: inout ByteWriter) {
-        writer.write(CounterRequest.format)
+        writer.write(UInt8(mayDecline ? 2 : 1))
         writer.write(level.rawValue)
         writer.write(limitMilliseconds)
         writer.write(deltas)

@@ -62,7 +62,7 @@ package final class CounterVerbs: RequestHandler, @unchecked Sendable {
             do {
                 try await node.run(on: shard) { _ in
                     let plan: ReplicaPlan = try view.plan(for: table, token)
-                    if coordinator.declines(request.deltas, plan) {
+                    if request.mayDecline, view.localHealth != .healthy {
                         throw CoordinationFailure.unavailable(
                             request.level, required: plan.writeRule(request.level).needed, alive: 0)
                     }

@@ -33,7 +33,18 @@ extension ReadCoordinator {
             let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeout))) {
                 for search in searches { search.finish(.failed("it did not answer in time")) }
             }
-            defer { timer.cancel() }
+            let speculation = SpareTimer(on: loop) { [self, isFirst = failed.isEmpty] in
+                for (assignment, search) in zip(assignments, searches)
+                where isFirst && search.end == nil && isFarBehind(assignment.node, in: assignment.ranges[0].plan, level)
+                {
+                    search.finish(.failed("it is far behind another replica"))
+                }
+                return !isFirst
+            }
+            defer {
+                timer.cancel()
+                speculation.cancel()
+            }
             for (assignment, search) in zip(assignments, searches) {
                 let isLast: Bool = attemptMilliseconds == ReadCoordinator.statisticsTimeoutsMilliseconds.last
                 let tried: Set<NodeID> = failed.union([assignment.node])
@@ -61,6 +72,15 @@ extension ReadCoordinator {
         trace?.add("The term statistics lack \(remaining.count) token ranges, of which no replica has answered")
         total.isPartial = true
         return total
+    }
+
+    /// These requests are untimed, so this also probes the replicas, and the next queries avoid a slow one.
+    private func isFarBehind(_ node: NodeID, in plan: ReplicaPlan, _ level: Consistency) -> Bool {
+        let alive: UInt64 = plan.alive(view.liveness) & plan.readRule(level).members
+        let (ranking, awaited): (ReplicaRanking, UInt64) = (
+            view.ranking(alive, of: plan), plan.positions { plan.set.node(at: $0) == node }
+        )
+        return ranking.first(of: alive & ~awaited).map { ranking.isFarBehind(awaited, spare: $0) } ?? false
     }
 
     /// Assigns each range to a live replica, preferring those already chosen. Unassigned ones stay in `ranges`.

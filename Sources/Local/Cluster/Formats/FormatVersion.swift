@@ -92,6 +92,9 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     /// Nodes that compete for the metadata take turns.
     package static let proposalTurns = FormatVersion(rawValue: 16)
 
+    /// A counter leader with a slow disk can decline an update.
+    package static let decliningLeaders = FormatVersion(rawValue: 16)
+
     /// The newest version that this release supports.
     package static let newest = FormatVersion(rawValue: 16)
 

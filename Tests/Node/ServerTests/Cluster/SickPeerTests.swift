@@ -1,8 +1,10 @@
 import CQL
+import Cluster
 import DataModel
 import Driver
 import Environment
 import NodeCore
+import NodeRuntime
 import SimulatedHost
 import Simulation
 import Testing
@@ -114,6 +116,61 @@ import Views
                 try #require(step < 300 || cluster.world.nowNanoseconds - start < 100_000_000)
                 try await cluster.letTimePass(.milliseconds(20))
             }
+        }
+    }
+
+    @Test func aCounterUpdateSucceedsIfAllItsReplicasAreSlow() throws {
+        try twoRegions(nodeCount: 18, "CREATE TABLE k.t (id int PRIMARY KEY, n counter)").run { cluster in
+            let replicas = try await Self.replicas(of: 0, in: cluster)
+            let coordinator = try #require(cluster.nodes.indices.first { !replicas.contains($0) })
+            for index in replicas where index < 9 {
+                cluster.nodes[index].machine.disk.faults.latency = SimulatedLatency(
+                    minimum: .milliseconds(150), maximum: .milliseconds(150))
+            }
+            for step in 0..<40 {
+                for index in replicas.prefix(3) {
+                    try await cluster.execute("SELECT n FROM k.t WHERE id = \(step)", at: index, .localQuorum)
+                }
+                try await cluster.execute("UPDATE k.t SET n = n + 1 WHERE id = 0", at: coordinator)
+            }
+            #expect(try await cluster.execute("SELECT n FROM k.t WHERE id = 0", .quorum) == ["40"])
+        }
+    }
+
+    @Test func termStatisticsAvoidASlowNodeInAnotherRange() throws {
+        try twoRegions(nodeCount: 12, "CREATE TABLE k.t (id int, c int, v text, PRIMARY KEY (id, c))").run { cluster in
+            try await cluster.execute(
+                "CREATE INDEX ON k.t (v) USING 'sai' WITH OPTIONS = {'index_analyzer': 'english'}")
+            try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (0, 0, 'word')", .all)
+            try await cluster.letTimePass(.seconds(10))
+            let coordinator = try await Self.replicas(of: 0, in: cluster)[0]
+            for node in cluster.nodes where node !== cluster.nodes[(coordinator + 3) % 6] {
+                cluster.world.network.changeLink(from: cluster.nodes[(coordinator + 3) % 6].machine, to: node.machine) {
+                    $0.latency = SimulatedLatency(minimum: .milliseconds(400), maximum: .milliseconds(400))
+                }
+            }
+            let connection = try await cluster.clients.connect(to: cluster.nodes[coordinator])
+            for step in 0..<100 {
+                let start = cluster.world.nowNanoseconds
+                _ = try await connection.query(
+                    "SELECT c FROM k.t WHERE id = 0 ORDER BY v BM25 OF 'word\(step)' LIMIT 1",
+                    options: QueryOptions(consistency: .localOne))
+                try #require(step < 30 || cluster.world.nowNanoseconds - start < 200_000_000)
+                try await cluster.letTimePass(.milliseconds(50))
+            }
+        }
+    }
+
+    /// The indexes of the nodes, ascending.
+    private static func replicas(of id: UInt8, in cluster: SimulatedCluster) async throws -> [Int] {
+        let found = try await cluster.nodes[0].perform { node in
+            let key: [UInt8] = [0, 0, 0, id]
+            let token = Token(ofKey: key.span.bytes)
+            return try node.services.repair.topology()?.sharedPlacement(of: "k", replication: [:]).replicas(of: token)
+                .natural
+        }
+        return cluster.nodes.indices.filter { index in
+            cluster.nodes[index].running.map { found?.contains(NodeID($0.services.local.hostID)) == true } == true
         }
     }
 
