@@ -12,12 +12,12 @@ package struct SchemaDifference: Equatable, Sendable {
     package private(set) var events: [SchemaChange] = []
 
     package init(from before: Schema, to after: Schema) {
-        let names: Set<String> = Set(before.keyspaces.keys).union(after.keyspaces.keys)
-        for name in names.sorted() { compare(name, before.keyspaces[name], after.keyspaces[name]) }
+        var changed: [String] = before.keyspaces.keys.filter { after.keyspaces.index(forKey: $0) == nil }
+        for (name, keyspace) in after.keyspaces where before.keyspaces[name] != keyspace { changed.append(name) }
+        for name in changed.sorted() { compare(name, before.keyspaces[name], after.keyspaces[name]) }
     }
 
     private mutating func compare(_ name: String, _ before: KeyspaceDefinition?, _ after: KeyspaceDefinition?) {
-        if before == after { return }
         let tables = TableDifference(from: before, to: after)
         droppedTables += tables.dropped
         createdTables += tables.created

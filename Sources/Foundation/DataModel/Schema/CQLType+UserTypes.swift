@@ -75,6 +75,7 @@ extension UserDefinedType {
 extension KeyspaceDefinition {
     /// The types, each after its dependencies and otherwise sorted by name.
     package var typesInDependencyOrder: [UserDefinedType] {
+        if types.isEmpty { return [] }
         var ordered: [UserDefinedType] = []
         var visited: Set<String> = []
         func visit(_ type: UserDefinedType) {

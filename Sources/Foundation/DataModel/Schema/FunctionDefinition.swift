@@ -114,6 +114,7 @@ extension KeyspaceDefinition {
 
     /// The functions and then the aggregates, each sorted by signature.
     package var sortedFunctions: [FunctionDefinition] {
+        if functions.isEmpty { return [] }
         let all: [FunctionDefinition] = functions.keys.sorted(by: precedes).compactMap { functions[$0] }
         return all.filter { !$0.isAggregate } + all.filter(\.isAggregate)
     }

@@ -1,4 +1,5 @@
 public import Primitives
+import Synchronization
 
 /// A keyspace: how its data is replicated, and its tables, types and functions.
 public struct KeyspaceDefinition: Hashable, Sendable {
@@ -22,7 +23,7 @@ public struct KeyspaceDefinition: Hashable, Sendable {
     /// The tables, sorted by name.
     public var sortedTables: [TableDefinition] {
         // Sort the names rather than the definitions, which are large and may number thousands.
-        tables.keys.sorted(by: precedes).compactMap { tables[$0] }
+        tables.isEmpty ? [] : tables.keys.sorted(by: precedes).compactMap { tables[$0] }
     }
 
     public var sortedTypes: [UserDefinedType] {
@@ -32,11 +33,14 @@ public struct KeyspaceDefinition: Hashable, Sendable {
 
 /// All keyspaces at one epoch. Every schema change produces a new value.
 public struct Schema: Hashable, Sendable {
-    public var keyspaces: [String: KeyspaceDefinition] = [:]
+    public var keyspaces: [String: KeyspaceDefinition] = [:] {
+        didSet { order = KeyspaceOrder() }
+    }
     /// Incremented by every change.
     public var epoch: UInt64 = 0
     /// The schema version, which drivers compare to check schema agreement. Equal schemas have equal versions.
     public var version: UUID = UUID(high: 0, low: 0)
+    private var order = KeyspaceOrder()
 
     public init() {}
 
@@ -45,7 +49,24 @@ public struct Schema: Hashable, Sendable {
     public func table(_ keyspace: String, _ name: String) -> TableDefinition? { keyspaces[keyspace]?.tables[name] }
 
     /// The keyspaces, sorted by name.
-    public var sortedKeyspaces: [KeyspaceDefinition] {
-        zip(keyspaces.keys, keyspaces.indices).sorted { precedes($0.0, $1.0) }.map { keyspaces.values[$0.1] }
+    public var sortedKeyspaces: [KeyspaceDefinition] { order.sorted(keyspaces) }
+}
+
+/// Sorts the keyspaces of a schema on first use, for all its copies. A dozen components visit them after each change.
+private final class KeyspaceOrder: Hashable, Sendable {
+    private let cached = Mutex<[KeyspaceDefinition]?>(nil)
+
+    func sorted(_ keyspaces: [String: KeyspaceDefinition]) -> [KeyspaceDefinition] {
+        cached.withLock { cached in
+            let sorted: [KeyspaceDefinition] =
+                cached
+                ?? zip(keyspaces.keys, keyspaces.indices).sorted { precedes($0.0, $1.0) }.map { keyspaces.values[$0.1] }
+            cached = sorted
+            return sorted
+        }
     }
+
+    // The order follows from the keyspaces, so it takes no part in the comparison of schemas.
+    static func == (left: KeyspaceOrder, right: KeyspaceOrder) -> Bool { true }
+    func hash(into hasher: inout Hasher) {}
 }

@@ -78,8 +78,11 @@ struct MetadataEntries: Hashable, Sendable {
         old += access.old
         new += access.new
         let (from, to) = (before.schema.keyspaces, after.schema.keyspaces)
-        for (name, keyspace) in from where to[name] != keyspace { old += differing(keyspace, from: to[name]) }
-        for (name, keyspace) in to where from[name] != keyspace { new += differing(keyspace, from: from[name]) }
+        for (name, keyspace) in from where to[name] != keyspace {
+            old += differing(keyspace, from: to[name])
+            if let altered = to[name] { new += differing(altered, from: keyspace) }
+        }
+        for (name, keyspace) in to where from.index(forKey: name) == nil { new += differing(keyspace, from: nil) }
         return MetadataEntries(unsorted: old).changes(to: MetadataEntries(unsorted: new))
     }
 

@@ -28,6 +28,8 @@ package final class Topology: Sendable {
     /// The cluster's format version, which selects the quorum rule for ring changes.
     private let formats: FormatVersion
     private let placements: PlacementTable
+    /// The placements by the options of their replication, which many keyspaces have in common.
+    private let placementsByOptions = Mutex<[[String: String]: Placement]>([:])
 
     private typealias PlacementKey = PlacementTable.Key
 
@@ -135,7 +137,10 @@ package final class Topology: Sendable {
     }
 
     package func placement(for replication: [String: String]) throws(ReplicationError) -> Placement {
-        placement(for: try ReplicationStrategy(replication, datacenters: datacenters))
+        if let known = placementsByOptions.withLock({ $0[replication] }) { return known }
+        let found: Placement = placement(for: try ReplicationStrategy(replication, datacenters: datacenters))
+        placementsByOptions.withLock { $0[replication] = found }
+        return found
     }
 
     package func placement(for strategy: ReplicationStrategy) -> Placement {

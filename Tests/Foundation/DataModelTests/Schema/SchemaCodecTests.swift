@@ -40,6 +40,18 @@ import Testing
         return schema
     }
 
+    @Test func sortedKeyspacesFollowEachChangeAndLeaveCopiesAlone() {
+        let before = sample
+        #expect(before.sortedKeyspaces.map(\.name) == ["empty", "ks"])
+        var after = before
+        after.keyspaces["a"] = KeyspaceDefinition(name: "a", replication: [:])
+        #expect(after.sortedKeyspaces.map(\.name) == ["a", "empty", "ks"])
+        after.keyspaces["ks"]?.tables["t"] = nil
+        #expect(after.sortedKeyspaces.map(\.tables.count) == [0, 0, 0])
+        #expect(before.sortedKeyspaces.map(\.tables.count) == [0, 1])
+        #expect(Set([before, sample]).count == 1)
+    }
+
     @Test func whatIsWrittenIsReadBack() throws {
         let bytes = SchemaCodec.encode(sample)
         let decoded = try SchemaCodec.decode(bytes.span.bytes)
