@@ -18,9 +18,10 @@ extension MetadataLog {
     ///   - timeout: how long to look for a cluster and try to join it.
     ///   - hasData: whether the node has data from an earlier run, and so already belongs to a cluster.
     ///   - joins: whether a new node may join this cluster immediately, without streaming.
+    ///   - retries: receives each failure to join that is retried.
     package func start(
         seeds: @escaping @Sendable () async -> SeedAddresses, timeout: Duration, hasData: Bool = false,
-        joins: @escaping @Sendable (ClusterMetadata) -> Bool = { _ in true }
+        joins: @escaping @Sendable (ClusterMetadata) -> Bool = { _ in true }, retries: (any Error) -> Void = { _ in }
     ) async throws -> ClusterMetadata {
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ timeout.clampedNanoseconds
         if let saved = try await store.load() {
@@ -58,6 +59,7 @@ extension MetadataLog {
                     try await join(within: limit, joins)
                     break
                 } catch let failure as MetadataFailure where failure.isContention || failure.hasReachedMajority {
+                    retries(failure)
                     // The node has lost its place in the queue, and must be able to wait for all nodes ahead of it.
                     limit = min(max(limit * 2, timeout), .seconds(3_600))
                     guard await sleepBeforeRetry() else { throw MetadataFailure.stopped }

@@ -323,7 +323,8 @@ struct NodeStart {
         let identity: IdentityWatch = try await claimIdentity(local, at: internode, messages, metadata, seeds)
         let found = try await metadata.start(
             seeds: { await seeds.resolve() }, timeout: NodeStart.joinTimeout, hasData: hasData,
-            joins: skipsBootstrap)
+            joins: skipsBootstrap,
+            retries: { [log] in log.warning("The node cannot join yet; retrying", metadata: ["reason": "\($0)"]) })
         if found.member(NodeID(local.hostID)) != nil {
             // A peer that is behind the placement this node knew when it stopped has missed data movements.
             await messages.service.requirePlacement(of: found.placementEpoch)
@@ -369,7 +370,7 @@ struct NodeStart {
             default: break
             }
         } saveMarks: {
-            await repair.saveMarks()
+            await repair.saveMarks { hintLog.warning("Cannot record missed writes", metadata: ["reason": "\($0)"]) }
         }
         shutdownSequence.add(.hints) { await hints.close() }
         switch hints.loss {

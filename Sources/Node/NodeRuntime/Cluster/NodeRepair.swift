@@ -111,9 +111,15 @@ package final class NodeRepair: Sendable {
     }
 
     /// Stores the marks of missed writes, and returns whether that has succeeded. On loop 0.
-    package func saveMarks() async -> Bool {
+    package func saveMarks(report: (any Error) -> Void) async -> Bool {
         missed.spread(over: tables().map(\.id))
-        return (try? await missed.save()) != nil
+        do {
+            try await missed.save()
+            return true
+        } catch {
+            report(error)
+            return false
+        }
     }
 
     // MARK: The schema
@@ -164,7 +170,7 @@ package final class NodeRepair: Sendable {
     private func followWatermarks(from known: EpochState?, to state: EpochState, _ current: ClusterMetadata) {
         var unstreamed: [UUID: TokenRanges] = [:]
         var changes: [[ObjectIdentifier?]: (voided: TokenRanges, bypassed: TokenRanges)] = [:]
-        for keyspace in current.schema.sortedKeyspaces {
+        for keyspace in current.schema.sortedKeyspaces where !keyspace.tables.isEmpty {
             let old: PlacementState? = known?.keyspaces[keyspace.name]?.placed
             let new: PlacementState? = state.keyspaces[keyspace.name]?.placed
             let key: [ObjectIdentifier?] = [old, new].map { $0.map(ObjectIdentifier.init) }
