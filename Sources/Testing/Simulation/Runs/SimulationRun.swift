@@ -127,6 +127,7 @@ package final class SimulationRun: @unchecked Sendable {
         case .statics: return RowWorkload(clock, shape, hasStatic: true)
         case .queues: return RowWorkload(clock, shape, hasStatic: false, isQueue: true, partitionCount: 2)
         case .registers: return ConditionalWorkload(clock, shape)
+        case .contention: return ConditionalWorkload(clock, shape, table: "contended", keyCount: 1, burstLength: 6)
         case .transactions:
             return TransactionWorkload(clock, shape, hasSteadyClocks: plan.hasCorrectClocks)
         case .counters: return CounterWorkload(clock)

@@ -15,6 +15,8 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
     private var activeKeys: [Int]
     private let operationLimit: Int
     private let shape: ClusterShape
+    private let table: String
+    private let burstLength: Int
     /// The value that any client last saw in each register, so that conditions sometimes hold.
     private var lastSeen: [Int: Int64] = [:]
     private var nextValue: Int64 = 0
@@ -24,16 +26,24 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
     ///   - keyCount: the number of registers in use at a time.
     ///   - operationLimit: the number of operations after which a register is replaced, because checking time grows
     ///     with it.
-    package init(_ clock: HistoryClock, _ shape: ClusterShape, keyCount: Int = 4, operationLimit: Int = 120) {
-        self.shape = shape
+    ///   - burstLength: the number of operations that a client sends without a pause, so that proposers meet.
+    package init(
+        _ clock: HistoryClock, _ shape: ClusterShape, table: String = "registers", keyCount: Int = 4,
+        operationLimit: Int = 120, burstLength: Int = 1
+    ) {
+        (self.shape, self.table, self.burstLength) = (shape, table, burstLength)
         self.recorder = HistoryRecorder("register", clock)
         self.activeKeys = Array(0..<keyCount)
         self.operationLimit = operationLimit
     }
 
-    package var schema: [String] { ["CREATE TABLE registers (k int PRIMARY KEY, v bigint)"] }
+    package var schema: [String] { ["CREATE TABLE \(table) (k int PRIMARY KEY, v bigint)"] }
 
     package func act(_ client: WorkloadClient) async {
+        for _ in 0..<burstLength { await step(client) }
+    }
+
+    private func step(_ client: WorkloadClient) async {
         let slot: Int = client.generator.below(activeKeys.count)
         if recorder.history(of: activeKeys[slot]).count >= operationLimit {
             activeKeys[slot] = (activeKeys.max() ?? 0) + 1
@@ -99,7 +109,7 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
         var options = QueryOptions(consistency: home == nil ? .quorum : .localQuorum)
         options.serialConsistency = home == nil ? .serial : .localSerial
         if action == .read { options.consistency = home == nil ? .serial : .localSerial }
-        let (text, values) = ConditionalWorkload.statement(action, key)
+        let (text, values) = statement(action, key)
         switch await client.send(text, values, options, to: node) {
         case .done(let rows):
             guard let result = ConditionalWorkload.result(of: action, rows) else {
@@ -122,17 +132,17 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
         return false
     }
 
-    private static func statement(
+    private func statement(
         _ action: ConditionalRegister.Action, _ key: Int
     ) -> (text: String, values: [(any CQLEncodable)?]) {
         let key = Int32(truncatingIfNeeded: key)
         switch action {
         case .insertIfNotExists(let value):
-            return ("INSERT INTO sim.registers (k, v) VALUES (?, ?) IF NOT EXISTS", [key, value])
+            return ("INSERT INTO sim.\(table) (k, v) VALUES (?, ?) IF NOT EXISTS", [key, value])
         case .compareAndSet(let expected, let new):
-            return ("UPDATE sim.registers SET v = ? WHERE k = ? IF v = ?", [new, key, expected])
-        case .deleteIfExists: return ("DELETE FROM sim.registers WHERE k = ? IF EXISTS", [key])
-        case .read: return ("SELECT v FROM sim.registers WHERE k = ?", [key])
+            return ("UPDATE sim.\(table) SET v = ? WHERE k = ? IF v = ?", [new, key, expected])
+        case .deleteIfExists: return ("DELETE FROM sim.\(table) WHERE k = ? IF EXISTS", [key])
+        case .read: return ("SELECT v FROM sim.\(table) WHERE k = ?", [key])
         }
     }
 

@@ -5,7 +5,7 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
     case rows, registers, counters, schema, statics, batches, expiry, scans, truncation, columns, times, access, queues,
         indexes, cancels, metrics
     /// The following kinds run only on request.
-    case changes, transactions, search, overload
+    case changes, transactions, search, overload, contention
 
     /// Kinds that are added to a few runs and never displace the others.
     private static let occasional: [WorkloadKind] = [.cancels, .metrics]
@@ -16,7 +16,7 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
         case .rows, .changes, .transactions, .search: 5
         case .registers, .statics, .expiry, .scans, .columns, .times, .access, .indexes: 3
         case .counters, .batches, .truncation, .queues: 2
-        case .cancels, .metrics, .overload: 1
+        case .cancels, .metrics, .overload, .contention: 1
         case .schema: 0
         }
     }
@@ -24,7 +24,7 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
     /// Chooses the workloads of a run: only a few, so that each gets enough operations.
     package static func drawn(_ generator: inout SeededGenerator) -> [WorkloadKind] {
         var kinds: [WorkloadKind] = allCases.filter {
-            !(occasional + [.changes, .transactions, .search, .overload]).contains($0)
+            !(occasional + [.changes, .transactions, .search, .overload, .contention]).contains($0)
         }
         kinds.shuffle(using: &generator)
         let chosen = kinds.prefix(2 + generator.below(3))

@@ -19,6 +19,15 @@ import Testing
         #expect(report.operationCount > 100)
     }
 
+    @Test func contendedRegistersAreLinearizable() throws {
+        let report: RunReport = try Self.report(1) { options in
+            options.workloads = [.contention]
+            options.lengthMilliseconds = 3_000
+        }
+        #expect(report.hasPassed, "\(report.text)")
+        #expect(report.undecided.isEmpty, "\(report.text)")
+    }
+
     /// Bits turn over and sectors cannot be read, in files of any kind, and in the end the node has everything again.
     @Test(arguments: seeds(1, long: 3)) func damagedFilesHealByThemselves(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { options in
