@@ -106,7 +106,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
 
     /// The union of all matches, up to the point that every replica has searched.
     var response: IndexResponse {
-        if responses.contains(.notReady) { return .tooMany }
+        if responses.contains(.notReady) { return .notReady }
         return isInOrder ? IndexResponse(inOrder: responses) : IndexResponse(joining: responses)
     }
 }

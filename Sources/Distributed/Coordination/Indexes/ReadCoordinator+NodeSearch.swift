@@ -21,18 +21,20 @@ extension ReadCoordinator {
         // The memory of the row sets must not grow with the cluster.
         if shared.command.combination.goal == .numbers { shared.command.placeLimit /= max(1, nodes.count / 3) }
         let request: IndexSearchRequest = shared
-        let collector = NodeResponseCollector(plans, level, asking: nodes)
-        for id in nodes { search(id, request, collector, placement, timeoutMilliseconds, trace) }
+        let collector = NodeResponseCollector(plans, level, view)
+        collector.send = { [unowned self, unowned collector] in
+            search($0, request, collector, placement, timeoutMilliseconds, trace)
+        }
+        collector.query(nodes)
         let speculation: SpareTimer = speculateSearch { [self] isLate in
-            let (spares, isForLaggard): ([NodeID], Bool) = collector.spares(view)
+            let (spares, isForLaggard): ([NodeID], Bool) = collector.spares()
             if spares.isEmpty { return true }
             // A search has earned one share of the budget, however many nodes it asks.
             let cost: Int = SpareBudget.fullCost * spares.count / nodes.count
             guard isLate || isForLaggard, view.spares.admits(cost: cost, isForLaggard: isForLaggard) else {
                 return false
             }
-            collector.markQueried(spares)
-            for id in spares { search(id, request, collector, placement, timeoutMilliseconds, trace) }
+            collector.query(spares)
             return true
         }
         defer { speculation.cancel() }
@@ -116,20 +118,22 @@ extension ReadCoordinator {
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
     private let parts: [(plan: ReplicaPlan, rule: ConsistencyRequirement)]
-    private var queried: Set<NodeID>
+    private let view: ClusterView
+    private var queried: Set<NodeID> = []
     private var answered: Set<NodeID> = []
     private var failedNodes: Set<NodeID> = []
     private var responses: [IndexResponse] = []
+    var send: (NodeID) -> Void = { _ in }
 
-    init(_ plans: [ReplicaPlan], _ level: Consistency, asking nodes: [NodeID]) {
+    init(_ plans: [ReplicaPlan], _ level: Consistency, _ view: ClusterView) {
         var seen: Set<ObjectIdentifier> = []
         parts = plans.filter { seen.insert(ObjectIdentifier($0)).inserted }.map { ($0, $0.readRule(level)) }
-        queried = Set(nodes)
+        self.view = view
     }
 
     /// Returns the other live replicas of the ranges that still lack responses, and whether those wait for a node that
     /// is far behind.
-    func spares(_ view: ClusterView) -> (nodes: [NodeID], isForLaggard: Bool) {
+    func spares() -> (nodes: [NodeID], isForLaggard: Bool) {
         var (spares, isForLaggard): ([NodeID], Bool) = ([], false)
         for (plan, rule) in parts where end == nil && !isMet(plan, rule, by: answered) {
             let alive: UInt64 = plan.alive(view.liveness) & rule.members
@@ -143,7 +147,10 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
         return (spares, isForLaggard)
     }
 
-    func markQueried(_ nodes: [NodeID]) { queried.formUnion(nodes) }
+    func query(_ nodes: [NodeID]) {
+        queried.formUnion(nodes)
+        for node in nodes { send(node) }
+    }
 
     func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }
 
@@ -153,19 +160,37 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
         } catch { fail(node) }
     }
 
-    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) { fail(node) }
+    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
+        switch failure {
+        case .timedOut, .refused(_, TransportFailure.stalePlacement, _): fail(node, isReplaceable: false)
+        default: fail(node)
+        }
+    }
 
     func add(_ response: IndexResponse, from node: NodeID) {
         guard end == nil else { return }
-        guard response != .tooMany, response != .notReady else { return fail(node) }
+        guard response != .tooMany, response != .notReady else {
+            return fail(node, isReplaceable: response == .notReady)
+        }
         responses.append(response)
         answered.insert(node)
         if isMet(by: answered) { finish(true) }
     }
 
-    func fail(_ node: NodeID) {
+    /// - Parameter isReplaceable: false if the other replicas would fail in the same way.
+    func fail(_ node: NodeID, isReplaceable: Bool = true) {
+        guard end == nil else { return }
         failedNodes.insert(node)
-        if !isMet(by: queried.subtracting(failedNodes)) { finish(false) }
+        var (expected, added): (Set<NodeID>, [NodeID]) = (queried.subtracting(failedNodes), [])
+        for (plan, rule) in parts where isReplaceable && !isMet(plan, rule, by: expected) {
+            let unasked: UInt64 =
+                plan.alive(view.liveness) & rule.members & ~positions(of: queried.union(added), in: plan)
+            for position in view.ranking(unasked, of: plan).order where !isMet(plan, rule, by: expected) {
+                expected.insert(plan.set.node(at: position))
+                added.append(plan.set.node(at: position))
+            }
+        }
+        if isMet(by: expected) { query(added) } else { finish(false) }
     }
 
     private func isMet(by nodes: Set<NodeID>) -> Bool { parts.allSatisfy { isMet($0.plan, $0.rule, by: nodes) } }

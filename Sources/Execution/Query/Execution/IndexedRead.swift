@@ -229,6 +229,10 @@ final class IndexedRead: @unchecked Sendable {
                 if let part, !part.separate.isEmpty { return try await readMatches(part.separate, after: after) }
                 return try await scan(command, after: after)
             }
+            // The ranges have further replicas than those that they have in common.
+            if response == .notReady, let part, !part.separate.isEmpty {
+                return try await readMatches(part.separate, after: after)
+            }
             guard case .places(let rowKeys, let isComplete, _) = response else {
                 context.trace?.add("The index matched too many rows: scanning the table")
                 return try await scan(command, after: after)

@@ -63,7 +63,7 @@ import Testing
         instead.receive(1, .notReady)
         instead.fail(2, .nodeDown)
         if case .met? = instead.end {} else { Issue.record("two of three have answered") }
-        #expect(instead.response == .tooMany)
+        #expect(instead.response == .notReady)
         // Nobody else is left.
         let last = Self.collector(isInOrder: true)
         last.receive(0, .notReady)

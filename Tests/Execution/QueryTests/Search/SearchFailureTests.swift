@@ -150,9 +150,10 @@ import Testing
     }
 
     /// Any three of its rows are more than a search analyses. The nodes in `building` have no index files.
-    private func cluster(factor: Int, rowCount: Int, building: Range<Int>) throws -> ClusterUnderTest {
+    private func cluster(nodes: Int = 3, factor: Int, rowCount: Int, building: Range<Int>) throws -> ClusterUnderTest {
         let cluster = try ClusterUnderTest(
-            shards: 1, replication: ClusterUnderTest.simple(factor), formats: .newest, Self.table, Self.index("ngram"))
+            nodes: nodes, shards: 1, replication: ClusterUnderTest.simple(factor), formats: .newest, Self.table,
+            Self.index("ngram"))
         let filler = String(repeating: "a", count: 100_000)
         for k in 0..<rowCount {
             try cluster.run("INSERT INTO t (k, body) VALUES (\(k), '\(filler)\(k == 1 ? "z" : "y")')", .all)
@@ -172,6 +173,17 @@ import Testing
         let (result, events) = try traced("SELECT bm25(body, 'z') FROM t WHERE k = 1", cluster)
         #expect(result.warnings.isEmpty == (buildingCount < 3))
         #expect(events.contains { $0.hasPrefix("Partial term statistics") } == (buildingCount == 3))
+    }
+
+    @Test func otherReplicasStandInForANodeThatIsBuildingItsIndex() throws {
+        let cluster = try cluster(nodes: 5, factor: 3, rowCount: 16, building: 0..<1)
+        for clause in ["WHERE body : 'z'", "ORDER BY body BM25 OF 'z' LIMIT 3"] {
+            let (result, events) = try traced("SELECT k FROM t \(clause)", cluster)
+            let rows: [String] = if case .rows(let rows) = result.kind { NodeUnderTest.texts(rows) } else { [] }
+            #expect(rows == ["1"])
+            #expect(!events.contains { $0.contains("scanning the table") })
+            #expect(events.count { $0.contains("is not ready") } <= 2, "\(events)")
+        }
     }
 
     @Test(.enabled(if: runsLongTests)) func aRankingDoesNotGoOnAfterARangeWithoutAnIndex() throws {
