@@ -186,13 +186,20 @@ package final class BatchCoordinator: @unchecked Sendable {
         view.spares.earn()
         if collector.untried.next == nil { return nil }
         return SpareTimer(on: loop) { [self] in
-            guard collector.end == nil, let next = collector.untried.next else { return true }
-            let nodes: [NodeID] = [next.id] + collector.endpoints
-            let lags: [UInt64] = view.lags(of: nodes)
-            let isForLaggard: Bool = zip(nodes, lags).contains { node, lag in
-                collector.isAwaited(node) && lag >= lags[0] &+ PeerCondition.farBehindNanoseconds
+            if collector.end != nil { return true }
+            collector.untried.updateLags(view.lags)
+            guard let next = collector.untried.next else { return true }
+            let laggardCount: Int = collector.untried.taken.count {
+                collector.endpoints.contains($0.id) && collector.isAwaited($0.id)
+                    && $0.lagNanoseconds >= next.lagNanoseconds &+ PeerCondition.farBehindNanoseconds
             }
-            return view.spares.admits(isForLaggard: isForLaggard) && startNextEndpoint(batch, collector)
+            // A spare may be in the same lost rack, so each further laggard is replaced too.
+            if collector.endpoints.count - collector.expectedCount < max(1, laggardCount),
+                view.spares.admits(isForLaggard: laggardCount > 0)
+            {
+                return !startNextEndpoint(batch, collector)
+            }
+            return false
         }
     }
 

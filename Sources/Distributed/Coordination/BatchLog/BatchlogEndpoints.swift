@@ -39,6 +39,13 @@ package struct BatchlogEndpoints {
     /// The node that `take` would return.
     var next: Candidate? { nextIndex.map { nodes[$0] } }
 
+    var taken: ArraySlice<Candidate> { nodes.prefix(takenCount) }
+
+    /// - Parameter lags: returns the present lag of each of some nodes.
+    mutating func updateLags(_ lags: ([NodeID]) -> [UInt64]) {
+        for (index, lag) in lags(nodes.map(\.id)).enumerated() { nodes[index].lagNanoseconds = lag }
+    }
+
     mutating func add(_ node: Candidate) { nodes.append(node) }
 
     package mutating func take() -> NodeID? {

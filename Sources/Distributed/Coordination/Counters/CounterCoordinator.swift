@@ -141,7 +141,9 @@ package final class CounterCoordinator: @unchecked Sendable {
         let ranking: ReplicaRanking = view.ranking(alive, of: plan)
         var random = EntropyGenerator(host.entropy)
         let first: [Int] = Positions(ranking.healthy).filter { plan.set.isLocal[$0] }.shuffled(using: &random)
-        let mayDecline: Bool = first.count > 1 && isUntimed(level, plan) && view.messages.formats >= .decliningLeaders
+        let mayDecline: Bool =
+            isUntimed(level, plan) && view.messages.formats >= .decliningLeaders
+            && Positions(alive & ~ranking.farBehind).count { plan.set.isLocal[$0] } > 1
         return first + ranking.order.filter { !first.contains($0) } + first.prefix(mayDecline ? 1 : 0)
     }
 

@@ -121,7 +121,9 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         do throws(DecodingError) {
             let offset: Int = try ForwardedMutation.validate(body)
             let mutation: RawSpan = body.extracting(offset..<body.byteCount)
-            try relay.forward(verb, body, mutation, reply)
+            let id: UUID? = UUID(mutation.extracting(droppingFirst: verb == .mutation ? 0 : WriteTicket.byteCount))
+            let waitsForViews: Bool = id.flatMap { replica.store.table($0) }?.writeStages.contains(.views) == true
+            try relay.forward(verb, body, mutation, reply, isTimed: !waitsForViews)
             write(verb, mutation, sender, reply)
         } catch {
             messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")

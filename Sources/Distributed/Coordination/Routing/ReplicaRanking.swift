@@ -15,7 +15,7 @@ struct ReplicaRanking {
     private var bestRemote = PeerCondition.Yardstick()
 
     /// The lag at which a replica of the local datacenter gives way to a remote one.
-    private static var remoteHandicapNanoseconds: UInt64 { 100_000_000 }
+    static var remoteHandicapNanoseconds: UInt64 { 100_000_000 }
 
     init(_ candidates: UInt64, of plan: ReplicaPlan, _ view: ClusterView) {
         (self.plan, self.view, self.candidates) = (plan, view, candidates)

@@ -60,7 +60,11 @@ final class MutationRelay: ReplyReceiver {
     }
 
     /// Relays a mutation to the nodes listed in the message.
-    func forward(_ verb: Verb, _ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyAddress) throws(DecodingError) {
+    ///
+    /// - Parameter isTimed: false if the replicas wait for third nodes.
+    func forward(_ verb: Verb, _ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyAddress, isTimed: Bool)
+        throws(DecodingError)
+    {
         let now: UInt64 = time.monotonicNanoseconds
         guard now < reply.deadlineNanoseconds else { return }
         let milliseconds = UInt32(clamping: (reply.deadlineNanoseconds &- now) / 1_000_000 &+ 1)
@@ -69,13 +73,13 @@ final class MutationRelay: ReplyReceiver {
             let high: UInt64 = try reader.readUInt64()
             let node = NodeID(UUID(high: high, low: try reader.readUInt64()))
             let relayReply: ReplyAddress = reply.forRequest(try reader.readUInt64())
-            forward(verb, mutation, to: node, relayReply, messages.trace(of: reply), milliseconds)
+            forward(verb, mutation, to: node, relayReply, messages.trace(of: reply), milliseconds, isTimed)
         }
     }
 
     private func forward(
         _ verb: Verb, _ mutation: RawSpan, to node: NodeID, _ reply: ReplyAddress, _ trace: RequestTrace?,
-        _ milliseconds: UInt32
+        _ milliseconds: UInt32, _ isTimed: Bool
     ) {
         // The relayed response needs its own trace, because this node's may already have been returned.
         let trace: RequestTrace? = trace.map { RequestTrace(branchOf: $0) }
@@ -95,6 +99,7 @@ final class MutationRelay: ReplyReceiver {
             return messages.fail(
                 reply, code: ReplicaFailure.nodeDown.rawValue, reason: "The node cannot be reached from here")
         }
+        if !isTimed { link.leaveUntimed() }
         link.output.write(mutation)
         link.end()
         if tag == waiting.count {

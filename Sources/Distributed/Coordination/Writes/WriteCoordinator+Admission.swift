@@ -13,6 +13,17 @@ extension WriteCoordinator {
         }
     }
 
+    /// Whether a write at this level may have to wait for another datacenter.
+    package func isDistant(_ level: Consistency) -> Bool {
+        view.topology.datacenters.count > 1 && gate(for: level) === globalGate
+    }
+
+    /// Adopts this node's health. Copies that wait for a hung disk stop counting, or they would block their clients.
+    package func follow(_ health: LocalHealth) {
+        view.localHealth = health
+        if health == .stalled { heldCopies.releaseAll() }
+    }
+
     /// Whether a client's write should wait: for the window, or because full send queues would make it fail.
     @inline(__always)
     package func mustWait(byteCount: Int, _ plan: ReplicaPlan, _ level: Consistency) -> Bool {

@@ -48,6 +48,7 @@ extension HintSink {
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 public final class WriteCoordinator: @unchecked Sendable {
     public let view: ClusterView
+    var heldCopies = HeldCopies()
     public let replica: ReplicaShard
     private let hints: any HintSink
     private var operations = RequestPool<WriteOperation>()
@@ -293,10 +294,9 @@ public final class WriteCoordinator: @unchecked Sendable {
         }
         let (generation, ticket, trace) = (operation.generation, operation.ticket, operation.trace)
         let box = OperationBox(operation)
-        // The copy may outlive the response to the client.
-        box.observer?.holds(byteCount: bytes.count)
+        let copy: UInt64 = heldCopies.hold(bytes.count, for: operation.observer)
         replica.host.background.run("write that waits for room", on: replica.store.loop) { [self] in
-            defer { box.observer?.holds(byteCount: -bytes.count) }
+            defer { heldCopies.release(copy) }
             do throws(ReplicaError) {
                 try await replica.apply(bytes, ticket, trace)
                 box.operation.writeEnded(generation, .durable)
@@ -307,12 +307,8 @@ public final class WriteCoordinator: @unchecked Sendable {
     /// `Sendable` is unchecked because the closure above runs on the loop to which the operation is confined.
     private struct OperationBox: @unchecked Sendable {
         let operation: WriteOperation
-        let observer: (any WriteObserver)?
 
-        init(_ operation: WriteOperation) {
-            self.operation = operation
-            self.observer = operation.observer
-        }
+        init(_ operation: WriteOperation) { self.operation = operation }
     }
 
     private func send(

@@ -1,6 +1,7 @@
 package import CQL
+import Cluster
 import Coordination
-import DataModel
+package import DataModel
 import Environment
 import Storage
 
@@ -38,9 +39,10 @@ extension ShardWriter {
     var writeMemoryLimit: Int { store.reads.replicas.limit }
 
     /// Counts the memory of a write, after waiting for it if necessary. The caller must `release` the result.
-    func charge(_ byteCount: Int, for workItems: [PartitionWork], timeout: Duration?, isTimed: Bool = true) async throws
-        -> WriteMemory.Charge
-    {
+    func charge(
+        _ byteCount: Int, for workItems: [PartitionWork], at level: Consistency, timeout: Duration?,
+        isTimed: Bool = true
+    ) async throws -> WriteMemory.Charge {
         let counted: Int
         do {
             counted = try group.writeMemory.take(byteCount, limit: writeMemoryLimit)
@@ -52,19 +54,19 @@ extension ShardWriter {
             guard let taken else { throw error }
             counted = taken
         }
-        return makeCharge(counted, isTimed: isTimed)
+        return makeCharge(counted, at: level, isTimed: isTimed)
     }
 
-    func makeCharge(_ counted: Int, isTimed: Bool) -> WriteMemory.Charge {
-        WriteMemory.Charge(
-            byteCount: counted,
-            deadline: isTimed && counted > 0 ? Deadline(configuration.timeouts.write / 4, host.time) : nil)
+    func makeCharge(_ counted: Int, at level: Consistency, isTimed: Bool) -> WriteMemory.Charge {
+        group.writeMemory.charge(
+            counted, slowAfter: isTimed && counted > 0 ? Deadline(configuration.timeouts.write / 4, host.time) : nil,
+            isDistant: counted > 0 && coordination.writes.isDistant(level))
     }
 
     func release(_ charge: WriteMemory.Charge?, _ hasEnded: Bool = true) {
         guard let charge else { return }
         if hasEnded { noteEnd(of: charge) }
-        group.writeMemory.release(charge.byteCount)
+        group.writeMemory.release(charge)
     }
 
     func noteEnd(of charge: WriteMemory.Charge) {
@@ -75,7 +77,7 @@ extension ShardWriter {
                 coordination.batches.stragglerNanoseconds, configuration.timeouts.write.clampedNanoseconds / 2)
             wasSlow = host.time.monotonicNanoseconds >= deadline.nanoseconds &+ excused
         }
-        group.writeMemory.noteEnd(of: charge.byteCount, wasSlow: wasSlow, limit: writeMemoryLimit)
+        group.writeMemory.noteEnd(of: charge, wasSlow: wasSlow, limit: writeMemoryLimit)
     }
 
     func waitForWindow(_ byteCount: Int, _ level: Consistency, _ deadline: Deadline) async throws(CQLError) {
@@ -87,11 +89,17 @@ extension ShardWriter {
 extension ShardExecutor {
     package var hasWriteMemory: Bool { group.writeMemory.isBelow(writer.writeMemoryLimit) }
 
-    package var admitsLargeWrite: Bool { group.writeMemory.isWindowOpen }
+    /// - Parameter level: evaluated only in a cluster with several datacenters.
+    package func admitsLargeWrite(at level: @autoclosure () -> Consistency) -> Bool {
+        group.writeMemory.isWindowOpen(
+            isDistant: coordination.view.topology.datacenters.count > 1 && coordination.writes.isDistant(level()))
+    }
 
     /// Counts the statements of a BATCH message before they are parsed. The caller passes the result to `releaseWriteMemory`.
-    package func takeWriteMemory(statementCount: Int, isCounter: Bool) async throws -> WriteMemory.Charge {
-        try await writer.charge(statementCount * (isCounter ? 9 << 10 : 2 << 10), for: [], timeout: nil)
+    package func takeWriteMemory(statementCount: Int, isCounter: Bool, at level: Consistency) async throws
+        -> WriteMemory.Charge
+    {
+        try await writer.charge(statementCount * (isCounter ? 9 << 10 : 2 << 10), for: [], at: level, timeout: nil)
     }
 
     /// - Parameter hasEnded: false if the write goes on under another charge.

@@ -160,8 +160,7 @@ final class ShardWriter: @unchecked Sendable {
         let isSerial: Bool = isConditional || workItems.contains { $0.table.transactionalMode != .off }
         let charge: WriteMemory.Charge = try await charge(
             WriteMemory.countedByteCount(of: workItems, isSeveral: (kind != nil || workItems.count > 1) && !isSerial),
-            for: workItems,
-            timeout: context.timeout, isTimed: !isSerial)
+            for: workItems, at: context.consistency, timeout: context.timeout, isTimed: !isSerial)
         defer { release(charge) }
         let permit: ReadPermit? = try await reserveMemory(for: workItems, kind, isConditional: isConditional, context)
         defer { permit?.release() }

@@ -1,3 +1,6 @@
+import Coordination
+import DataModel
+
 /// Counts a logged batch of the hot path, or one with view updates, in `WriteMemory` from the moment that its session accepts it.
 ///
 /// The batch runs later and on another shard. If it counted only then, sessions would accept a whole burst first.
@@ -6,14 +9,14 @@ final class SplitWriteCharge: Sendable {
     let charge: WriteMemory.Charge
 
     /// Returns nil if the batch must wait in a queue of the general path.
-    init?(_ workItems: [PartitionWork], _ writer: ShardWriter) {
+    init?(_ workItems: [PartitionWork], _ level: Consistency, _ writer: ShardWriter) {
         let memory: WriteMemory = writer.group.writeMemory
-        guard memory.isWindowOpen,
+        guard memory.isWindowOpen(isDistant: writer.coordination.writes.isDistant(level)),
             let counted = try? memory.take(WriteMemory.byteCount(of: workItems), limit: writer.writeMemoryLimit)
         else { return nil }
         self.memory = memory
-        self.charge = writer.makeCharge(counted, isTimed: true)
+        self.charge = writer.makeCharge(counted, at: level, isTimed: true)
     }
 
-    deinit { memory.release(charge.byteCount) }
+    deinit { memory.release(charge) }
 }

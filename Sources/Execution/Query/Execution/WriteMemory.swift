@@ -9,18 +9,23 @@ import Synchronization
 /// and join the `WaitingWrites`.
 ///
 /// A node that is short of CPU time would let all admitted writes time out together. Large requests therefore also wait while a
-/// window is full, which grows while writes are prompt and shrinks while they are slow.
+/// window is full, which grows while writes are prompt and shrinks while they are slow. Writes that may wait for another
+/// datacenter (*distant* ones) have a window of their own, so that a slow region does not hold up the others.
 package final class WriteMemory: Sendable {
     package struct Charge: Sendable {
         let byteCount: Int
         /// After this time the write counts as slow.
         let deadline: Deadline?
+        let isDistant: Bool
     }
 
     private static let minimumWindow: Int = 2 << 20
 
     private let window: Atomic<Int> = Atomic(4 * minimumWindow)
+    private let distantWindow: Atomic<Int> = Atomic(2 * minimumWindow)
     private let used: Atomic<Int> = Atomic(0)
+    /// The part of `used` that distant writes hold.
+    private let distant: Atomic<Int> = Atomic(0)
 
     /// A small write of one statement to one partition counts nothing, because the limit on tasks bounds those.
     static func countedByteCount(of workItems: [PartitionWork], isSeveral: Bool) -> Int {
@@ -65,15 +70,40 @@ package final class WriteMemory: Sendable {
         if byteCount > 0 { used.subtract(byteCount, ordering: .relaxed) }
     }
 
-    /// Call before `release`.
-    func noteEnd(of byteCount: Int, wasSlow: Bool, limit: Int) {
-        guard byteCount > 0, case let current = window.load(ordering: .relaxed), !isBelow(current / 2) else { return }
-        window.store(
-            max(WriteMemory.minimumWindow, min(limit, current + (wasSlow ? -byteCount : byteCount) / 2)),
-            ordering: .relaxed)
+    /// Makes a charge of bytes that `take` has counted.
+    func charge(_ counted: Int, slowAfter deadline: Deadline?, isDistant: Bool) -> Charge {
+        if isDistant { distant.add(counted, ordering: .relaxed) }
+        return Charge(byteCount: counted, deadline: deadline, isDistant: isDistant)
     }
 
-    var isWindowOpen: Bool { isBelow(window.load(ordering: .relaxed)) }
+    func release(_ charge: Charge) {
+        release(charge.byteCount)
+        if charge.isDistant { distant.subtract(charge.byteCount, ordering: .relaxed) }
+    }
+
+    /// Call before `release`. Distant writes get half of the limit, above which all other writes would wait.
+    func noteEnd(of charge: Charge, wasSlow: Bool, limit: Int) {
+        let (size, usedByteCount): (Int, Int) = state(isDistant: charge.isDistant)
+        guard charge.byteCount > 0, usedByteCount >= size / 2 else { return }
+        let wanted: Int = size + (wasSlow ? -charge.byteCount : charge.byteCount) / 2
+        if charge.isDistant {
+            distantWindow.store(max(WriteMemory.minimumWindow, min(limit / 2, wanted)), ordering: .relaxed)
+        } else {
+            window.store(max(WriteMemory.minimumWindow, min(limit, wanted)), ordering: .relaxed)
+        }
+    }
+
+    func isWindowOpen(isDistant: Bool) -> Bool {
+        let (size, usedByteCount): (Int, Int) = state(isDistant: isDistant)
+        return usedByteCount < size
+    }
+
+    private func state(isDistant: Bool) -> (size: Int, usedByteCount: Int) {
+        let distantByteCount: Int = distant.load(ordering: .relaxed)
+        return isDistant
+            ? (distantWindow.load(ordering: .relaxed), distantByteCount)
+            : (window.load(ordering: .relaxed), used.load(ordering: .relaxed) - distantByteCount)
+    }
 
     func isBelow(_ limit: Int) -> Bool { used.load(ordering: .relaxed) < limit }
 }

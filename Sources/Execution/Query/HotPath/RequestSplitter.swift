@@ -126,7 +126,7 @@ package struct RequestSplitter {
         _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ login: Login?
     ) -> SplitWrite? {
         guard !executor.hasGuardrails, request.statementCount <= RequestSplitter.partLimit,
-            request.type != .logged || executor.admitsLargeWrite,
+            request.type != .logged || executor.admitsLargeWrite(at: request.parameters.consistency),
             executor.batchSplits.isWorthTrying()
         else {
             return nil
@@ -145,7 +145,7 @@ package struct RequestSplitter {
                     kind, partitionCount: count, byteCount: write.byteCount, executor.writer.limits)
         else {
             // A full window says nothing about the next batch, which may need no memory.
-            if executor.admitsLargeWrite { executor.batchSplits.recordMiss() }
+            if executor.admitsLargeWrite(at: request.parameters.consistency) { executor.batchSplits.recordMiss() }
             return nil
         }
         executor.batchSplits.recordHit()
@@ -161,7 +161,7 @@ package struct RequestSplitter {
             (try? executor.writer.checkLiveReplicas(batch.workItems, level)) != nil
         else { return nil }
         guard isLogged || viewByteCount > 0 else { return SplitWrite(batch, level, isLogged: false, memory: nil) }
-        guard let memory = SplitWriteCharge(batch.workItems, executor.writer) else { return nil }
+        guard let memory = SplitWriteCharge(batch.workItems, level, executor.writer) else { return nil }
         return SplitWrite(batch, level, isLogged: isLogged, memory: memory)
     }
 

@@ -164,7 +164,7 @@ extension ShardWriter {
         async throws -> QueryResult
     {
         let charge: WriteMemory.Charge = try await charge(
-            WriteMemory.viewByteCount(of: workItems), for: workItems, timeout: context.timeout)
+            WriteMemory.viewByteCount(of: workItems), for: workItems, at: context.consistency, timeout: context.timeout)
         defer { release(charge) }
         guard writesToFeed(workItems) else { return try await writeUnconditionally(workItems, kind, context) }
         return try await betweenTruncations(of: workItems, context) {

@@ -1,4 +1,5 @@
 import CQL
+import DataModel
 import Primitives
 import Query
 import Storage
@@ -21,6 +22,27 @@ struct RequestClassifier {
         case .batch: return classify(batch: body)
         default: return (.other, nil)
         }
+    }
+
+    /// A request of 512 bytes may have many statements or keys, which count only once it runs.
+    func isLargeAndMustWait(_ request: QueuedRequest) -> Bool {
+        guard request.body.count >= 512 || request.isBatch else { return false }
+        return session.dispatcher.unstartedTaskCount >= 4 || !session.executor.admitsLargeWrite(at: level(of: request))
+    }
+
+    /// The consistency level of a statement. Any level serves for other requests.
+    private func level(of request: QueuedRequest) -> Consistency {
+        let version: ProtocolVersion = session.version
+        let parameters: QueryParameters? = request.body.withUnsafeBytes { fullBody in
+            guard let body = try? Envelope(header: request.header, body: fullBody).requestBody() else { return nil }
+            switch request.header.opcode {
+            case .execute: return try? ExecuteRequest(decoding: body.bytes, version: version).parameters
+            case .query: return try? QueryRequest(decoding: body.bytes, version: version).parameters
+            case .batch: return try? BatchRequest(decoding: body.bytes, version: version).parameters
+            default: return nil
+            }
+        }
+        return parameters?.consistency ?? .one
     }
 
     private func classify(id: UnsafeRawBufferPointer) -> Outcome {

@@ -137,7 +137,7 @@ struct RequestRun {
             case .counter: .counter
             }
         var charge: WriteMemory.Charge? = try await executor.takeWriteMemory(
-            statementCount: request.statementCount, isCounter: kind == .counter)
+            statementCount: request.statementCount, isCounter: kind == .counter, at: batch.context.consistency)
         defer { executor.releaseWriteMemory(charge, hasEnded: true) }
         if let simpleBatch = body.withUnsafeBytes({ executor.simpleBatch(request, $0, version, batch.context) }) {
             return reply(try await run.execute(batch, kind, encoded: simpleBatch), isSkipped: false, isChanged: false)

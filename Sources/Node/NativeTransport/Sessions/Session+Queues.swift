@@ -166,12 +166,7 @@ extension Session {
     private func mayStart(_ request: QueuedRequest, in lane: RequestLane) -> Bool {
         if isBackedUp || request.changesKeyspace && (queues.hasReads || inFlight.pendingCount > 0) { return false }
         guard let forecast = request.forecast else {
-            // A request of this size may have many statements or keys, which count only once it runs.
-            if request.body.count >= 512 || request.isBatch,
-                dispatcher.unstartedTaskCount >= 4 || !executor.admitsLargeWrite
-            {
-                return false
-            }
+            if RequestClassifier(session: self).isLargeAndMustWait(request) { return false }
             return queues.runningTaskCount < Session.runningLimits.tasks / 2
         }
         if lane == .read {

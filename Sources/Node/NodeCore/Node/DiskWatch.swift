@@ -71,7 +71,7 @@ struct DiskWatch: Sendable {
             ] + directories.map { Watched(activity: $0.activity, name: $0.path, limit: .seconds(10)) }
         var published: LocalHealth = .healthy
         while true {
-            let peers: [NodeID] = localPeers
+            let peers: [Member] = self.peers
             let interval: Duration = peers.isEmpty ? DiskWatch.idleInterval : DiskWatch.interval
             guard await services.host.time.tick(interval) else { return }
             for index in watched.indices { watched[index].sample(after: interval) }
@@ -82,21 +82,18 @@ struct DiskWatch: Sendable {
             guard health != published else { continue }
             published = health
             for (shard, loop) in zip(services.coordination.shards, services.host.loops) {
-                loop.execute { shard.view.localHealth = health }
+                loop.execute { shard.writes.follow(health) }
             }
         }
     }
 
-    /// The other members of this node's datacenter.
-    private var localPeers: [NodeID] {
+    private var peers: [Member] {
         let local = NodeID(services.local.hostID)
-        return (services.metadata.current?.members ?? []).filter {
-            $0.id != local && $0.state != .left && $0.datacenter == services.local.dataCenter
-        }.map(\.id)
+        return (services.metadata.current?.members ?? []).filter { $0.id != local && $0.state != .left }
     }
 
     /// - Parameter watched: the first is what clients wait for.
-    private func report(_ watched: [Watched], _ peers: [NodeID]) -> LocalHealth {
+    private func report(_ watched: [Watched], _ peers: [Member]) -> LocalHealth {
         let (local, messages): (NodeID, MessageService) = (NodeID(services.local.hostID), services.messages.service)
         var hung: String? = watched.first { $0.age >= $0.limit }.map {
             "a sync of \($0.name) has taken over \($0.limit.components.seconds) s"
@@ -111,12 +108,15 @@ struct DiskWatch: Sendable {
             messages.shards[0].noteLocalWait(.write, for: watched[0].age.clampedNanoseconds)
         }
         let now: UInt64 = services.host.time.monotonicNanoseconds
-        let livePeers: [NodeID] = peers.filter(services.gossip.liveness.isAlive)
+        let live: [Member] = peers.filter { services.gossip.liveness.isAlive($0.id) }
+        let near: [Member] = live.filter { $0.datacenter == services.local.dataCenter }
+        let livePeers: [NodeID] = (near.isEmpty ? live : near).map(\.id)
         // Its peers' disks may be just as slow.
         if messages.shards[0].condition(of: local).disk.nanoseconds >= PeerCondition.farBehindNanoseconds / 2 {
             for peer in livePeers.prefix(8) { messages.shards[0].examine(peer, forDisk: true) }
         }
-        guard !livePeers.isEmpty, messages.health.isFarBehind(local, peers: livePeers, at: now) else { return .healthy }
-        return hung == nil ? .farBehind : .stalled
+        let health = LocalHealth(lagNanoseconds: messages.health.lag(of: local, behind: livePeers, at: now))
+        if health == .healthy || health == .farBehind && near.isEmpty { return .healthy }
+        return hung == nil ? health : .stalled
     }
 }

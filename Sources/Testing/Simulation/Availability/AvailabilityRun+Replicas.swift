@@ -150,8 +150,9 @@ extension AvailabilityRun {
         let members: [NodeID] = cluster.nodes.compactMap { $0.running.map { NodeID($0.hostID) } }
         return try await node.perform { running in
             let local = NodeID(running.hostID)
-            return running.services.messages.service.health.isFarBehind(
-                local, peers: members.filter { $0 != local }, at: running.services.host.time.monotonicNanoseconds)
+            return running.services.messages.service.health.lag(
+                of: local, behind: members.filter { $0 != local }, at: running.services.host.time.monotonicNanoseconds)
+                >= PeerCondition.farBehindNanoseconds
         }
     }
 

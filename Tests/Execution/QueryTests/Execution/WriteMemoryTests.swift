@@ -3,18 +3,21 @@ import Testing
 @testable import Query
 
 @Suite struct WriteMemoryTests {
-    @Test func theWindowFollowsTheLatencyOfWrites() throws {
+    @Test(arguments: [false, true]) func theWindowFollowsTheLatencyOfWrites(isDistant: Bool) throws {
         let (memory, size, limit) = (WriteMemory(), 1 << 20, 64 << 20)
         func concurrency(wasSlow: Bool) throws -> Int {
-            var count = 0
-            while memory.isWindowOpen { count += try memory.take(size, limit: limit) / size }
-            for _ in 0..<count {
-                memory.noteEnd(of: size, wasSlow: wasSlow, limit: limit)
-                memory.release(size)
+            var charges: [WriteMemory.Charge] = []
+            while memory.isWindowOpen(isDistant: isDistant) {
+                charges.append(memory.charge(try memory.take(size, limit: limit), slowAfter: nil, isDistant: isDistant))
             }
-            return count
+            #expect(memory.isWindowOpen(isDistant: !isDistant))
+            for charge in charges {
+                memory.noteEnd(of: charge, wasSlow: wasSlow, limit: limit)
+                memory.release(charge)
+            }
+            return charges.count
         }
-        #expect(try (0..<30).map { _ in try concurrency(wasSlow: false) }.last == 64)
+        #expect(try (0..<30).map { _ in try concurrency(wasSlow: false) }.last == (isDistant ? 32 : 64))
         #expect(try (0..<30).map { _ in try concurrency(wasSlow: true) }.last == 2)
     }
 }

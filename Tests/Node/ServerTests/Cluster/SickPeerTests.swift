@@ -7,10 +7,11 @@ import NodeCore
 import NodeRuntime
 import SimulatedHost
 import Simulation
+import Storage
 import Testing
 import Views
 
-/// Writes beside a sick node, in shapes that the availability checker does not draw.
+/// Requests beside a sick node, in shapes that the availability checker does not draw.
 @Suite struct SickPeerTests {
     private func started(nodeCount: Int, factor: Int, _ statements: String..., settings: [String: String] = [:])
         throws -> SimulatedCluster
@@ -63,13 +64,103 @@ import Views
         }
     }
 
-    private func twoRegions(nodeCount: Int, _ table: String) throws -> SimulatedCluster {
+    @Test func aSpareBatchlogEndpointThatHangsTooIsReplaced() throws {
+        try started(nodeCount: 7, factor: 7).run { cluster in
+            try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (0, 0, 'v')", .all)
+            try await cluster.letTimePass(.seconds(1))
+            for node in cluster.nodes[3...] { node.machine.disk.faults.isHung = true }
+            let connection = try await cluster.clients.connect(to: cluster.nodes[0])
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for _ in 0..<12 {
+                    group.addTask {
+                        _ = try await connection.query(Self.batch(2), options: QueryOptions(consistency: .one))
+                    }
+                }
+                try await group.waitForAll()
+            }
+            for node in cluster.nodes { node.machine.disk.faults.isHung = false }
+        }
+    }
+
+    private static func batch(_ count: Int) -> String {
+        "BEGIN BATCH \((1...count).map { "INSERT INTO k.t (id, c, v) VALUES (\($0), 0, 'v');" }.joined()) APPLY BATCH"
+    }
+
+    @Test func writesWithAViewThatWaitForAHungDiskDoNotBlockTheirClient() throws {
+        let settings = ["native_transport_max_request_data_in_flight_per_ip": "1MiB"]
+        try started(nodeCount: 3, factor: 3, Self.view, settings: settings).run { cluster in
+            let connection = try await cluster.clients.connect(to: cluster.nodes[0])
+            let insert = try await connection.prepare("INSERT INTO k.t (id, c, v) VALUES (?, 0, ?)")
+            cluster.nodes[0].machine.disk.faults.isHung = true
+            for step in 0..<600 {
+                _ = try await connection.execute(
+                    insert, values: [Int32(step), String(repeating: "x", count: 3_000)],
+                    options: QueryOptions(consistency: .quorum))
+            }
+            cluster.nodes[0].machine.disk.faults.isHung = false
+        }
+    }
+
+    private static let view =
+        "CREATE MATERIALIZED VIEW k.m AS SELECT * FROM k.t WHERE id IS NOT NULL AND c IS NOT NULL "
+        + "PRIMARY KEY (c, id)"
+
+    /// With two nodes, the coordinator has no peer in its datacenter.
+    @Test(arguments: [(6, Consistency.quorum), (2, .one)])
+    func aCoordinatorWithASlowDiskReadsFromAnotherRegion(nodeCount: Int, level: Consistency) throws {
+        try twoRegions(nodeCount: nodeCount, WriteFixture.table, settings: ["file_cache_size": "0MiB"]).run { cluster in
+            try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (0, 0, 'v')", .all)
+            try await cluster.nodes[0].perform { try await $0.services.engine.flush() }
+            let connection = try await cluster.clients.connect(to: cluster.nodes[0])
+            cluster.nodes[0].machine.disk.faults.latency = SimulatedLatency(
+                minimum: .milliseconds(400), maximum: .milliseconds(400))
+            var slowCount = 0
+            for _ in 0..<100 {
+                let start = cluster.world.nowNanoseconds
+                _ = try await connection.query(
+                    "SELECT v FROM k.t WHERE id = 0", options: QueryOptions(consistency: level))
+                if cluster.world.nowNanoseconds - start > 100_000_000 { slowCount += 1 }
+                try await cluster.letTimePass(.milliseconds(50))
+            }
+            // The node tries its disk again every few seconds.
+            #expect((1...15).contains(slowCount))
+        }
+    }
+
+    @Test func batchesForASlowRegionLeaveTheWindowToLocalOnes() throws {
+        try twoRegions(nodeCount: 6, WriteFixture.table).run { cluster in
+            for node in cluster.nodes[3...] {
+                cluster.world.network.changeLink(from: node.machine, to: cluster.nodes[0].machine) {
+                    $0.latency = SimulatedLatency(minimum: .seconds(1), maximum: .seconds(1))
+                }
+            }
+            let (distant, local) = (
+                try await cluster.clients.connect(to: cluster.nodes[0]),
+                try await cluster.clients.connect(to: cluster.nodes[0])
+            )
+            await withTaskGroup(of: Void.self) { group in
+                for step in 0..<800 {
+                    group.addTask {
+                        _ = try? await distant.query(Self.batch(20), options: QueryOptions(consistency: .quorum))
+                    }
+                    try? await cluster.letTimePass(.milliseconds(5))
+                    guard step % 20 == 0 else { continue }
+                    let start = cluster.world.nowNanoseconds
+                    let result = try? await local.query(Self.batch(2), options: QueryOptions(consistency: .localQuorum))
+                    #expect(result != nil && cluster.world.nowNanoseconds - start < 20_000_000)
+                }
+            }
+        }
+    }
+
+    private func twoRegions(nodeCount: Int, _ table: String, settings: [String: String] = [:]) throws
+        -> SimulatedCluster
+    {
         let shape = ClusterShape(twoDatacentersOf: nodeCount, replicationFactor: 3, rackCount: 3)
-        let cluster = try SimulatedCluster(seed: 1, shape: shape, shardCount: 1)
+        let cluster = try SimulatedCluster(seed: 1, shape: shape, shardCount: 1, settings: settings)
         try cluster.start()
         try cluster.run { cluster in
-            try await cluster.execute(
-                "CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 3, 'dc2': 3}")
+            try await cluster.execute("CREATE KEYSPACE k WITH replication = \(shape.replication)")
             try await cluster.execute(table)
             try await cluster.letTimePass(.seconds(3))
         }
@@ -175,10 +266,7 @@ import Views
     }
 
     @Test(arguments: [70_000, 200_000]) func largeUpdatesForASlowReplicaDoNotFillTheViewBacklog(size: Int) throws {
-        let view =
-            "CREATE MATERIALIZED VIEW k.m AS SELECT * FROM k.t WHERE id IS NOT NULL AND c IS NOT NULL "
-            + "PRIMARY KEY (c, id)"
-        try started(nodeCount: 4, factor: 3, view).run { cluster in
+        try started(nodeCount: 4, factor: 3, Self.view).run { cluster in
             for node in cluster.nodes[..<3] {
                 cluster.world.network.changeLink(from: cluster.nodes[3].machine, to: node.machine) {
                     $0.latency = SimulatedLatency(minimum: .milliseconds(1_800), maximum: .milliseconds(1_800))

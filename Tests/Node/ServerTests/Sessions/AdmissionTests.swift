@@ -1,4 +1,5 @@
 import CQL
+import DataModel
 import NodeCore
 import NodeRuntime
 import Primitives
@@ -223,7 +224,7 @@ import Testing
         try Self.withTable { nodes, wire in
             let group = try #require(nodes[0].running).services.group
             let charge = try await group.run(on: 0) {
-                try await $0.takeWriteMemory(statementCount: 20_000, isCounter: false)
+                try await $0.takeWriteMemory(statementCount: 20_000, isCounter: false, at: .one)
             }
             // The queue admits a conditional batch as a read, so it waits only after it has started.
             let updates = String(repeating: "UPDATE k.b SET v = 'late' WHERE k = 99 IF v = null; ", count: 20)

@@ -32,23 +32,23 @@ package final class PeerHealth: Sendable {
         state.withLock { state in nodes.map { state.estimates[$0]?.condition(at: now) ?? PeerCondition() } }
     }
 
-    /// Whether this node should leave its reads and counter updates to other replicas.
+    /// Returns this node's lag, by which it leaves its reads and counter updates to other replicas.
     ///
-    /// That costs a round trip, so it must be far behind the median peer and not only behind the best. Without samples
-    /// of any peer, its disk must take half a second.
-    package func isFarBehind(_ local: NodeID, peers: [NodeID], at now: UInt64) -> Bool {
+    /// That costs a round trip, so the measure is the median peer and not the best. Without samples of any peer, it is
+    /// far behind once its disk takes half a second.
+    package func lag(of local: NodeID, behind peers: [NodeID], at now: UInt64) -> UInt64 {
         var all: [PeerCondition] = conditions(of: peers + [local], at: now)
-        guard let own = all.popLast() else { return false }
-        func isFarBehind(_ delay: KeyPath<PeerCondition, PeerCondition.Delay>) -> Bool {
+        guard let own = all.popLast(), !all.isEmpty else { return 0 }
+        if own.isStalled { return all.contains { !$0.isStalled } ? HealthEstimate.ceilingNanoseconds : 0 }
+        func lag(_ delay: KeyPath<PeerCondition, PeerCondition.Delay>) -> UInt64 {
             let known: [UInt64] = all.map { $0[keyPath: delay].yardstick }.filter { $0 != .max }.sorted()
-            let limit: UInt64 =
+            let usual: UInt64 =
                 known.isEmpty
-                ? HealthEstimate.ceilingNanoseconds / 2
-                : 2 * known[(known.count - 1) / 2] + PeerCondition.farBehindNanoseconds
-            return own[keyPath: delay].nanoseconds > limit
+                ? HealthEstimate.ceilingNanoseconds / 2 - PeerCondition.farBehindNanoseconds
+                : 2 * known[(known.count - 1) / 2]
+            return max(own[keyPath: delay].nanoseconds, usual) - usual
         }
-        return own.isStalled
-            ? all.contains { !$0.isStalled } : [\.reads, \.writes, \.disk].contains(where: isFarBehind)
+        return max(lag(\.reads), lag(\.writes), lag(\.disk))
     }
 
     /// Returns the peer whose probe is most overdue, if one may be sent now.
