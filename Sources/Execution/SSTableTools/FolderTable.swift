@@ -219,7 +219,7 @@ package struct FolderTable: Sendable {
         for _ in 0..<4 {
             let metadata = "\(folder)/metadata"
             if let loaded = try await ClusterMetadata.load(in: metadata, on: disk) {
-                return loaded.schema.sortedKeyspaces.flatMap(\.sortedTables)
+                return loaded.schema.sortedTables
             }
             guard let slash = folder.lastIndex(of: "/"), slash != folder.startIndex else { return [] }
             folder = folder[..<slash]

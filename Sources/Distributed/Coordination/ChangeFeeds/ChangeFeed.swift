@@ -156,10 +156,8 @@ extension KeyspaceDefinition {
 extension Schema {
     /// The tables that have a change feed, ordered by keyspace and name.
     package var changeFeeds: [(base: TableDefinition, log: TableDefinition)] {
-        sortedKeyspaces.flatMap { keyspace in
-            keyspace.tables.values.filter(\.options.cdc).sorted { $0.name < $1.name }.compactMap { base in
-                keyspace.changeLog(of: base).map { (base, $0) }
-            }
+        sortedTables.compactMap { base in
+            base.options.cdc ? keyspaces[base.keyspace]?.changeLog(of: base).map { (base, $0) } : nil
         }
     }
 }

@@ -100,7 +100,7 @@ package actor RangeAssigner {
 extension ClusterMetadata {
     /// Returns the tables of some keyspaces or, with nil, of all.
     func tables(of keyspaces: [String]?) -> [TableDefinition] {
-        schema.sortedKeyspaces.filter { keyspaces?.contains($0.name) ?? true }.flatMap { $0.sortedTables }
+        schema.sortedTables.filter { keyspaces?.contains($0.keyspace) ?? true }
     }
 
     func hasSameAssignments(as other: ClusterMetadata) -> Bool {

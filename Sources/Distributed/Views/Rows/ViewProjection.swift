@@ -54,12 +54,10 @@ final class ViewProjection: Sendable {
     /// The views of a schema, ordered by keyspace and name.
     static func all(in schema: Schema, messages: ShardMessages) -> [ViewProjection] {
         let keepsExactKeys: @Sendable () -> Bool = { messages.formats >= FormatVersion.exactViewKeys }
-        return schema.sortedKeyspaces.flatMap { keyspace in
-            keyspace.tables.values.filter(\.isView).sorted { $0.name < $1.name }.compactMap { view in
-                let baseID: UUID? = view.view?.baseID
-                return keyspace.tables.values.first { $0.id == baseID }.flatMap {
-                    ViewProjection(base: $0, view: view, keepsExactKeys: keepsExactKeys)
-                }
+        return schema.sortedTables.compactMap { view in
+            guard let baseID = view.view?.baseID else { return nil }
+            return schema.keyspaces[view.keyspace]?.tables.values.first { $0.id == baseID }.flatMap {
+                ViewProjection(base: $0, view: view, keepsExactKeys: keepsExactKeys)
             }
         }
     }

@@ -50,19 +50,37 @@ public struct Schema: Hashable, Sendable {
 
     /// The keyspaces, sorted by name.
     public var sortedKeyspaces: [KeyspaceDefinition] { order.sorted(keyspaces) }
+
+    /// The tables of all keyspaces, sorted by keyspace and name.
+    package var sortedTables: [TableDefinition] { order.sortedTables(keyspaces) }
 }
 
 /// Sorts the keyspaces of a schema on first use, for all its copies. A dozen components visit them after each change.
 private final class KeyspaceOrder: Hashable, Sendable {
-    private let cached = Mutex<[KeyspaceDefinition]?>(nil)
+    private let keyspaces = Mutex<[KeyspaceDefinition]?>(nil)
+    private let tables = Mutex<[TableDefinition]?>(nil)
 
-    func sorted(_ keyspaces: [String: KeyspaceDefinition]) -> [KeyspaceDefinition] {
-        cached.withLock { cached in
-            let sorted: [KeyspaceDefinition] =
-                cached
-                ?? zip(keyspaces.keys, keyspaces.indices).sorted { precedes($0.0, $1.0) }.map { keyspaces.values[$0.1] }
+    func sorted(_ all: [String: KeyspaceDefinition]) -> [KeyspaceDefinition] {
+        keyspaces.withLock { cached in
+            if let cached { return cached }
+            // Positions move, and bytes compare, much faster than keyspaces and their names.
+            let (names, indexes): ([[UInt8]], [[String: KeyspaceDefinition].Index]) = (
+                all.keys.map { Array($0.utf8) }, Array(all.indices)
+            )
+            let positions: [Int] = names.indices.sorted { ByteOrder.precedes(names[$0], names[$1]) }
+            let sorted: [KeyspaceDefinition] = positions.map { all.values[indexes[$0]] }
             cached = sorted
             return sorted
+        }
+    }
+
+    func sortedTables(_ all: [String: KeyspaceDefinition]) -> [TableDefinition] {
+        tables.withLock { cached in
+            if let cached { return cached }
+            var found: [TableDefinition] = []
+            for keyspace in sorted(all) { found += keyspace.sortedTables }
+            cached = found
+            return found
         }
     }
 

@@ -1,12 +1,5 @@
 /// MD5 (RFC 1321), for identifiers in the native protocol and the schema tables. Never used for secrets.
 public enum MD5 {
-    private static let shifts: [UInt32] = [
-        7, 12, 17, 22, 7, 12, 17, 22, 7, 12, 17, 22, 7, 12, 17, 22, 5, 9, 14, 20, 5, 9, 14, 20, 5, 9, 14, 20, 5, 9, 14,
-        20,
-        4, 11, 16, 23, 4, 11, 16, 23, 4, 11, 16, 23, 4, 11, 16, 23, 6, 10, 15, 21, 6, 10, 15, 21, 6, 10, 15, 21, 6, 10,
-        15, 21,
-    ]
-
     private static let sines: [UInt32] = [
         0xd76a_a478, 0xe8c7_b756, 0x2420_70db, 0xc1bd_ceee, 0xf57c_0faf, 0x4787_c62a, 0xa830_4613, 0xfd46_9501,
         0x6980_98d8, 0x8b44_f7af, 0xffff_5bb1, 0x895c_d7be, 0x6b90_1122, 0xfd98_7193, 0xa679_438e, 0x49b4_0821,
@@ -36,22 +29,23 @@ public enum MD5 {
 
     private static func absorb(_ bytes: [UInt8], at start: Int, into state: inout (UInt32, UInt32, UInt32, UInt32)) {
         var (a, b, c, d) = state
-        for step in 0..<64 {
-            var mixed: UInt32
-            var word: Int
-            switch step / 16 {
-            case 0: (mixed, word) = ((b & c) | (~b & d), step)
-            case 1: (mixed, word) = ((d & b) | (~d & c), (5 * step + 1) % 16)
-            case 2: (mixed, word) = (b ^ c ^ d, (3 * step + 5) % 16)
-            default: (mixed, word) = (c ^ (b | ~d), (7 * step) % 16)
+        let sines: [UInt32] = MD5.sines
+        // Each round has four rotations, here as the bytes of one number.
+        @inline(__always)
+        func round(_ first: Int, _ rotations: UInt32, _ mix: (UInt32, UInt32, UInt32, Int) -> (UInt32, Int)) {
+            for step in first..<first + 16 {
+                let (mixed, index): (UInt32, Int) = mix(b, c, d, step)
+                let word: UInt32 = bytes.span.bytes.unsafeLoadUnaligned(
+                    fromByteOffset: start &+ (index & 15) &* 4, as: UInt32.self)
+                let sum: UInt32 = mixed &+ a &+ sines[step] &+ word.littleEndian
+                let rotation: UInt32 = rotations &>> UInt32(truncatingIfNeeded: 24 &- 8 &* (step & 3)) & 31
+                (a, b, c, d) = (d, b &+ (sum &<< rotation | sum &>> (32 &- rotation)), b, c)
             }
-            word = start + word * 4
-            let low = UInt32(bytes[word]) | UInt32(bytes[word + 1]) << 8
-            let high = UInt32(bytes[word + 2]) << 16 | UInt32(bytes[word + 3]) << 24
-            mixed = mixed &+ a &+ sines[step] &+ (low | high)
-            (a, d, c) = (d, c, b)
-            b = b &+ (mixed << shifts[step] | mixed >> (32 - shifts[step]))
         }
+        round(0, 0x070C_1116) { b, c, d, step in (b & c | ~b & d, step) }
+        round(16, 0x0509_0E14) { b, c, d, step in (d & b | ~d & c, 5 &* step &+ 1) }
+        round(32, 0x040B_1017) { b, c, d, step in (b ^ c ^ d, 3 &* step &+ 5) }
+        round(48, 0x060A_0F15) { b, c, d, step in (c ^ (b | ~d), 7 &* step) }
         state = (state.0 &+ a, state.1 &+ b, state.2 &+ c, state.3 &+ d)
     }
 }

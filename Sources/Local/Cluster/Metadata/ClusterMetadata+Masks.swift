@@ -10,7 +10,7 @@ extension ClusterMetadata {
     }
 
     mutating func recordMasks(droppedBy next: [String: KeyspaceDefinition]) {
-        for table in schema.keyspaces.values.flatMap(\.tables.values)
+        for table in schema.sortedTables
         where next[table.keyspace]?.tables[table.name] == nil && !table.isView && !table.isChangeLog {
             let names: Set<String> = droppedMasks(of: table).union(table.columns.filter { $0.mask != nil }.map(\.name))
             if !names.isEmpty {

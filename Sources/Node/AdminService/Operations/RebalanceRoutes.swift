@@ -39,7 +39,7 @@ struct RebalanceRoutes: Sendable {
     /// This node's part of the report `sizes`: the bytes of each table, with its keyspace.
     func ownSizes() async throws -> JSONValue {
         let (services, metadata): (Node.Services, ClusterMetadata) = try reports.source.current()
-        let tables: [TableDefinition] = metadata.schema.sortedKeyspaces.flatMap(\.sortedTables)
+        let tables: [TableDefinition] = metadata.schema.sortedTables
         let sizes: [TableStatistics] = try await services.engine.tableMetrics(
             of: tables.map(\.id), withPartitions: false
         ).statistics

@@ -10,7 +10,7 @@ extension SystemViewRows {
     /// The rows of `system_views.range_states`: one for each run of tokens that have the same state.
     func rangeStateRows() throws(AdminFailure) -> [NodeStateTables.Row] {
         let (services, metadata): (any SystemViewServices, ClusterMetadata) = try source.current()
-        return metadata.schema.sortedKeyspaces.flatMap(\.sortedTables).flatMap { table in
+        return metadata.schema.sortedTables.flatMap { table in
             services.engine.health.states(of: table.id).runs.map { run in
                 var row: NodeStateTables.Row = [
                     "keyspace_name": .text(table.keyspace), "table_name": .text(table.name),

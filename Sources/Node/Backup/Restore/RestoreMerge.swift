@@ -44,7 +44,7 @@ struct RestoreMerge: Sendable {
                     + "(\(error)). Restore into a new keyspace with AS.")
         }
         // A later table with the name of a dropped view must not inherit its permissions.
-        for view in live.sortedKeyspaces.flatMap(\.sortedTables)
+        for view in live.sortedTables
         where view.isView && metadata.schema.table(view.keyspace, view.name)?.isView != true {
             metadata.access.revokeAll(.table(keyspace: view.keyspace, name: view.name))
         }

@@ -152,7 +152,7 @@ actor MetadataFollower {
 
     /// Another release may have accepted compaction options that this one cannot use.
     private func warnOfIgnoredOptions(in next: Schema) {
-        for table in next.sortedKeyspaces.flatMap(\.sortedTables) {
+        for table in next.sortedTables {
             let options: [String: String] = table.options.compaction
             guard schema?.table(table.keyspace, table.name)?.options.compaction != options else { continue }
             do throws(CompactionOptionsError) {

@@ -115,7 +115,7 @@ package final class SimulatedNode: @unchecked Sendable {
     /// Flushes the node and compacts some tables with their change logs, in the background.
     package func flushAndCompact(tables: [UUID]) {
         guard let engine = node?.engine, let schema = node?.services.metadata.current?.schema else { return }
-        let logs: [UUID] = schema.sortedKeyspaces.flatMap(\.sortedTables).compactMap {
+        let logs: [UUID] = schema.sortedTables.compactMap {
             (base: TableDefinition) -> UUID? in
             tables.contains(base.id) ? schema.table(base.keyspace, base.changeLogName)?.id : nil
         }

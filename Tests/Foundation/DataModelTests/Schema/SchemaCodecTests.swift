@@ -49,6 +49,7 @@ import Testing
         after.keyspaces["ks"]?.tables["t"] = nil
         #expect(after.sortedKeyspaces.map(\.tables.count) == [0, 0, 0])
         #expect(before.sortedKeyspaces.map(\.tables.count) == [0, 1])
+        #expect(before.sortedTables.map(\.name) == ["t"] && after.sortedTables.isEmpty)
         #expect(Set([before, sample]).count == 1)
     }
 
