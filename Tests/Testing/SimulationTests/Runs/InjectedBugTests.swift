@@ -141,8 +141,9 @@ extension RunTests {
             layout: .single,
             lengthMilliseconds: 20_000),
         Planted(
-            plant: .readPastProposal, work: [.transactions],
-            faults: [event(500, 5_500, .unreliableMessages(probability: 0.1))], rules: [.transactionsAreSerializable]),
+            plant: .readPastProposal, work: [.contention],
+            // The distant replica learns of decisions late.
+            faults: [1, 2].map { event(0, 6_000, .slowLink(0, $0, milliseconds: 30)) }, rules: [.serialIsLinearizable]),
         Planted(
             plant: .commitAtArrivalTime, work: [.transactions],
             // Later transactions overtake those of the distant coordinator.
