@@ -64,7 +64,7 @@ extension AvailabilityRun {
         await compare(kind, through: cluster.nodes.indices.filter { $0 != node }, node, fault, rate: rate)
     }
 
-    private func startWithColdCaches() async throws {
+    func startWithColdCaches() async throws {
         try await client.start(Array(cluster.nodes.indices), replication: shape.replication)
         for each in cluster.nodes {
             each.flushAndCompact(tables: [])

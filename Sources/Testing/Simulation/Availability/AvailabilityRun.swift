@@ -47,6 +47,8 @@ package final class AvailabilityRun: @unchecked Sendable {
         case rackInDecommission = "rack-in-decommission"
         case rackInMove = "rack-in-move"
         case rackInReplacement = "rack-in-replacement"
+        /// The seed combines a topology, consistency levels, kinds of request, coordinators and one sick node. Only on request.
+        case mixed
     }
 
     package let situation: Situation
@@ -66,7 +68,8 @@ package final class AvailabilityRun: @unchecked Sendable {
     /// - Parameter situation: if nil, the seed decides.
     package init(seed: UInt64, situation: Situation? = nil, keepsLines: Bool = false) throws {
         var generator = SeededGenerator(seed: seed ^ 0xA7A1_1AB1_E5EE_D000)
-        let situation: Situation = situation ?? Situation.allCases[Int(seed % UInt64(Situation.allCases.count))]
+        let drawn: [Situation] = Situation.allCases.filter { $0 != .mixed }
+        let situation: Situation = situation ?? drawn[Int(seed % UInt64(drawn.count))]
         var settings: [String: String] = ["memory_budget": "1GiB", "continuous_repair": "false"]
         var shardCount: Int = generator.pick([1, 2, 4, 16])
         switch situation {
@@ -90,6 +93,9 @@ package final class AvailabilityRun: @unchecked Sendable {
             shardCount = min(shardCount, 4)
             // The change must still be streaming when the rack goes down.
             settings["stream_throughput_outbound"] = "1KiB/s"
+        case .mixed:
+            (shape, shardCount) = (AvailabilityRun.mixedShape(&generator), min(shardCount, 2))
+            if generator.oneIn(2) { settings["file_cache_size"] = "0MiB" }
         }
         (self.situation, self.generator, self.keepsLines) = (situation, generator, keepsLines)
         cluster = try SimulatedCluster(seed: seed, shape: shape, shardCount: shardCount, settings: settings)
@@ -146,6 +152,7 @@ package final class AvailabilityRun: @unchecked Sendable {
         case .slowRelay, .cutRelay: try await checkRelays()
         case .slowBesideRegion: try await checkGlobalReads()
         case .rackInJoin, .rackInDecommission, .rackInMove, .rackInReplacement: try await checkRackOutage()
+        case .mixed: try await checkMixture(node)
         }
     }
 

@@ -9,7 +9,7 @@ import Testing
         long: [
             .pauses, .packetLoss, .oneWayLink, .slowDisk, .hungDisk, .healthy, .slowRegion, .hungRegion, .slowRelay,
             .slowLinkInScans, .slowViewReplica, .cutRelay, .slowBesideRegion, .sickDiskInScans, .crawlingDisk,
-            .allDisksSlow, .viewDeletions, .slowDiskInPaxos, .rackInJoin, .rackInMove, .rackInReplacement,
+            .allDisksSlow, .viewDeletions, .slowDiskInPaxos, .rackInJoin, .rackInMove, .rackInReplacement, .mixed,
         ])
 
     @Test(arguments: situations) func answersComeWithinTheirBudgets(situation: AvailabilityRun.Situation) throws {
