@@ -38,6 +38,10 @@ extension ShardWriter {
     /// A sixteenth of the memory budget.
     var writeMemoryLimit: Int { store.reads.replicas.limit }
 
+    func admitsLargeWrite(at level: Consistency) -> Bool {
+        group.writeMemory.admits(isDistant: coordination.writes.isDistant(level), limit: writeMemoryLimit)
+    }
+
     /// Counts the memory of a write, after waiting for it if necessary. The caller must `release` the result.
     func charge(
         _ byteCount: Int, for workItems: [PartitionWork], at level: Consistency, timeout: Duration?,
@@ -89,11 +93,9 @@ extension ShardWriter {
 extension ShardExecutor {
     package var hasWriteMemory: Bool { group.writeMemory.isBelow(writer.writeMemoryLimit) }
 
-    /// - Parameter level: evaluated only in a cluster with several datacenters.
-    package func admitsLargeWrite(at level: @autoclosure () -> Consistency) -> Bool {
-        group.writeMemory.isWindowOpen(
-            isDistant: coordination.view.topology.datacenters.count > 1 && coordination.writes.isDistant(level()))
-    }
+    package var hasSeveralDatacenters: Bool { coordination.view.topology.datacenters.count > 1 }
+
+    package func admitsLargeWrite(at level: Consistency) -> Bool { writer.admitsLargeWrite(at: level) }
 
     /// Counts the statements of a BATCH message before they are parsed. The caller passes the result to `releaseWriteMemory`.
     package func takeWriteMemory(statementCount: Int, isCounter: Bool, at level: Consistency) async throws

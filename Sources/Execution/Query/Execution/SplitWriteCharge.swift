@@ -1,4 +1,3 @@
-import Coordination
 import DataModel
 
 /// Counts a logged batch of the hot path, or one with view updates, in `WriteMemory` from the moment that its session accepts it.
@@ -11,7 +10,7 @@ final class SplitWriteCharge: Sendable {
     /// Returns nil if the batch must wait in a queue of the general path.
     init?(_ workItems: [PartitionWork], _ level: Consistency, _ writer: ShardWriter) {
         let memory: WriteMemory = writer.group.writeMemory
-        guard memory.isWindowOpen(isDistant: writer.coordination.writes.isDistant(level)),
+        guard writer.admitsLargeWrite(at: level),
             let counted = try? memory.take(WriteMemory.byteCount(of: workItems), limit: writer.writeMemoryLimit)
         else { return nil }
         self.memory = memory

@@ -93,9 +93,10 @@ package final class WriteMemory: Sendable {
         }
     }
 
-    func isWindowOpen(isDistant: Bool) -> Bool {
+    /// Whether a large write may start. The two windows together are larger than the limit, at which other requests wait.
+    func admits(isDistant: Bool, limit: Int) -> Bool {
         let (size, usedByteCount): (Int, Int) = state(isDistant: isDistant)
-        return usedByteCount < size
+        return usedByteCount < size && isBelow(limit)
     }
 
     private func state(isDistant: Bool) -> (size: Int, usedByteCount: Int) {

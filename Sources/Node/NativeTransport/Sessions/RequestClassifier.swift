@@ -24,14 +24,9 @@ struct RequestClassifier {
         }
     }
 
-    /// A request of 512 bytes may have many statements or keys, which count only once it runs.
-    func isLargeAndMustWait(_ request: QueuedRequest) -> Bool {
-        guard request.body.count >= 512 || request.isBatch else { return false }
-        return session.dispatcher.unstartedTaskCount >= 4 || !session.executor.admitsLargeWrite(at: level(of: request))
-    }
-
-    /// The consistency level of a statement. Any level serves for other requests.
-    private func level(of request: QueuedRequest) -> Consistency {
+    /// Returns the consistency level where it selects the window that a request waits for, and otherwise ONE.
+    func level(of request: QueuedRequest) -> Consistency {
+        guard request.isLargeWrite, session.executor.hasSeveralDatacenters else { return .one }
         let version: ProtocolVersion = session.version
         let parameters: QueryParameters? = request.body.withUnsafeBytes { fullBody in
             guard let body = try? Envelope(header: request.header, body: fullBody).requestBody() else { return nil }

@@ -74,9 +74,10 @@ extension Session {
         let lane: RequestLane = forecast.map { $0.isLarge ? .largeRead : .read } ?? .task
         let now: UInt64 = time.monotonicNanoseconds
         guard accepts(header.stream, in: lane, at: now) else { return }
-        let request: QueuedRequest = QueuedRequest(
+        var request: QueuedRequest = QueuedRequest(
             header: header, body: [UInt8](body), arrivedNanoseconds: now, isSampled: isSampled, isCharged: isCharged,
             forecast: forecast, changesKeyspace: start == .use, isBatch: start == .batch || header.opcode == .batch)
+        request.level = RequestClassifier(session: self).level(of: request)
         if start == .use { (queues.isChangingKeyspace, pendingLimit) = (true, 0) }
         guard dispatcher.isEmpty(lane), nodeHasCapacity(for: lane), mayStart(request, in: lane) else {
             return enqueue(request, in: lane)
@@ -166,7 +167,8 @@ extension Session {
     private func mayStart(_ request: QueuedRequest, in lane: RequestLane) -> Bool {
         if isBackedUp || request.changesKeyspace && (queues.hasReads || inFlight.pendingCount > 0) { return false }
         guard let forecast = request.forecast else {
-            if RequestClassifier(session: self).isLargeAndMustWait(request) { return false }
+            let isBusy: Bool = dispatcher.unstartedTaskCount >= 4
+            if request.isLargeWrite, isBusy || !executor.admitsLargeWrite(at: request.level) { return false }
             return queues.runningTaskCount < Session.runningLimits.tasks / 2
         }
         if lane == .read {

@@ -7,10 +7,10 @@ import Testing
         let (memory, size, limit) = (WriteMemory(), 1 << 20, 64 << 20)
         func concurrency(wasSlow: Bool) throws -> Int {
             var charges: [WriteMemory.Charge] = []
-            while memory.isWindowOpen(isDistant: isDistant) {
+            while memory.admits(isDistant: isDistant, limit: .max) {
                 charges.append(memory.charge(try memory.take(size, limit: limit), slowAfter: nil, isDistant: isDistant))
             }
-            #expect(memory.isWindowOpen(isDistant: !isDistant))
+            #expect(memory.admits(isDistant: !isDistant, limit: limit) == (charges.count < 64))
             for charge in charges {
                 memory.noteEnd(of: charge, wasSlow: wasSlow, limit: limit)
                 memory.release(charge)

@@ -110,7 +110,7 @@ import Testing
             }
             let memory = try #require(nodes[0].running).services.group.writeMemory
             let taken = try memory.take(7 << 20, limit: 64 << 20)
-            #expect(memory.isWindowOpen(isDistant: false))
+            #expect(memory.admits(isDistant: false, limit: .max))
             memory.release(taken)
         }
     }

@@ -1,4 +1,5 @@
 import CQL
+import DataModel
 import Storage
 
 /// What a session waits for. `RequestDispatcher` serves the sessions of each lane in turn.
@@ -35,6 +36,11 @@ struct QueuedRequest {
     var changesKeyspace: Bool = false
     /// Whether it is a batch or a write with IN, without conditions.
     var isBatch: Bool = false
+    /// Selects the window of a large write.
+    var level: Consistency = .one
+
+    /// A request of this size may have many statements or keys, which count only once it runs.
+    var isLargeWrite: Bool { forecast == nil && (body.count >= 512 || isBatch) }
 }
 
 /// The requests of one session that wait to start, and what decides when they may.
