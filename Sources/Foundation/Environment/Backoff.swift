@@ -34,16 +34,17 @@ extension TimeSource {
         return true
     }
 
-    /// Checks a condition until it holds. Returns false if the time has run out.
+    /// Checks a condition until it holds. Returns false if the time has run out, and rethrows the condition's error.
     ///
     /// - Parameter longest: lets the interval grow to this.
     @discardableResult
     package func poll(
-        every interval: Duration, to longest: Duration? = nil, within limit: Duration, until isMet: () async -> Bool
-    ) async throws(CancellationError) -> Bool {
+        every interval: Duration, to longest: Duration? = nil, within limit: Duration,
+        until isMet: () async throws -> Bool
+    ) async throws -> Bool {
         let deadline = Deadline(limit, self)
         var backoff = Backoff(from: interval, to: longest ?? interval)
-        while await !isMet() {
+        while try await !isMet() {
             if deadline.hasPassed(self) { return false }
             try await backoff.sleep(self)
         }

@@ -19,6 +19,8 @@ package final class Job: BackgroundWork {
         /// The error of the last attempt, or the one that has ended the job.
         package var lastError: String?
         package var result: (any Sendable)?
+        /// The work's own account of itself, for the commands that show more than other jobs have.
+        package var detail: (any Sendable)?
         package var isStopRequested: Bool = false
         fileprivate var endedAtNanoseconds: UInt64?
         fileprivate var work: (any BackgroundWork)?
@@ -42,9 +44,7 @@ package final class Job: BackgroundWork {
     fileprivate init(_ kind: String, _ subject: String, isRequested: Bool, _ host: Host) {
         (self.kind, self.subject, self.isRequested, self.time) = (kind, subject, isRequested, host.time)
         (self.startedAtMicroseconds, self.startedAtNanoseconds) = (time.wallMicroseconds, time.monotonicNanoseconds)
-        self.id = .timeBased(
-            timestamp: UInt64(bitPattern: startedAtMicroseconds &* 10 &+ UUID.unixEpoch),
-            low: host.entropy.next() | 0x0000_0100_0000_0000)
+        self.id = host.makeID(at: startedAtMicroseconds)
     }
 
     // MARK: For the work
@@ -59,6 +59,8 @@ package final class Job: BackgroundWork {
     package func note(wait reason: String?) { shared.withLock { $0.waitReason = reason == "" ? nil : reason } }
 
     package func note(error: String?) { shared.withLock { $0.lastError = error } }
+
+    package func note(detail: any Sendable) { shared.withLock { $0.detail = detail } }
 
     /// Sets a callback that returns the progress when somebody asks for it.
     package func measure(_ measure: @escaping @Sendable () async -> (done: Int, total: Int)?) {
@@ -115,7 +117,7 @@ package final class Job: BackgroundWork {
     }
 }
 
-/// A node's running jobs, and the last requested ones that have ended.
+/// A node's running jobs, and the last requested ones that have ended. Half of the places are kept for those with details.
 package final class JobList: Sendable {
     private static let keptCount: Int = 64
 
@@ -130,7 +132,8 @@ package final class JobList: Sendable {
         jobs.withLock { jobs in
             jobs.append(job)
             guard jobs.count(where: \.isRequested) > JobList.keptCount,
-                let index = jobs.firstIndex(where: { $0.isRequested && $0.hasEnded })
+                case let spared = jobs.filter({ $0.status.detail != nil }).suffix(JobList.keptCount / 2).map(\.id),
+                let index = jobs.firstIndex(where: { $0.isRequested && $0.hasEnded && !spared.contains($0.id) })
             else { return }
             jobs.remove(at: index)
         }
@@ -140,6 +143,12 @@ package final class JobList: Sendable {
 }
 
 extension Host {
+    /// Returns a time-based UUID for background work. Its multicast bit says that its node part is random.
+    package func makeID(at microseconds: Int64? = nil) -> UUID {
+        let ticks: Int64 = (microseconds ?? time.wallMicroseconds) &* 10 &+ UUID.unixEpoch
+        return .timeBased(timestamp: UInt64(bitPattern: ticks), low: entropy.next() | 0x0000_0100_0000_0000)
+    }
+
     /// Runs `work` on loop 0 as a job. It ends as done, unless `work` has ended it otherwise.
     @discardableResult
     package func startJob(

@@ -74,7 +74,12 @@ package final class TaskSet: Sendable {
     /// Closes the set, and waits for its tasks.
     package func stop() async {
         close()
-        for work in state.withLock({ $0.entries.map(\.work) }) { await work.wait() }
+        await wait()
+    }
+
+    /// Waits until no task is left.
+    package func wait() async {
+        while let work = state.withLock({ $0.entries.first?.work }) { await work.wait() }
     }
 
     private func add(_ name: String, _ key: String, _ launch: @escaping Launch) {

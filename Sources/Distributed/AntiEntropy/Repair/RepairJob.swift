@@ -205,7 +205,7 @@ package final class RepairJob: Sendable {
     private func work(asOneOf workerCount: Int) async {
         var size = RepairSessionSize()
         while true {
-            await waitWhilePaused()
+            while isPaused, !cancellation.isCancelled { if await !services.host.time.tick(.seconds(1)) { cancel() } }
             guard let indexes = claim(size.rangeCount(over: services.messenger), asOneOf: workerCount) else {
                 // Another session may hand ranges back.
                 guard state.withLock({ $0.sessionCount > 0 }), await services.host.time.tick(.milliseconds(50)) else {
@@ -226,12 +226,6 @@ package final class RepairJob: Sendable {
     package var isPaused: Bool { state.withLock { !$0.waiting.isEmpty } && isHeld }
 
     private var isHeld: Bool { state.withLock { $0.report.options.isClusterWide } && services.isPaused() }
-
-    private func waitWhilePaused() async {
-        while isPaused, !cancellation.isCancelled {
-            if await !services.host.time.tick(.seconds(1)) { cancel() }
-        }
-    }
 
     private func claim(_ limit: Int, asOneOf workerCount: Int) -> [Int]? {
         if cancellation.isCancelled { return nil }
@@ -347,7 +341,7 @@ package final class RepairJob: Sendable {
     }
 }
 
-/// Starts repairs on this node, and tracks the running and the recently finished ones.
+/// Starts repairs on this node. Each is the detail of its operator's `Job`, so the job list remembers it.
 package final class RepairCoordinator: Sendable {
     /// The dependencies of repairs.
     package struct Services: Sendable {
@@ -381,10 +375,9 @@ package final class RepairCoordinator: Sendable {
     }
 
     package let services: Services
-    private let jobs = Mutex<[RepairJob]>([])
+    /// Makes counting the running repairs and adding one atomic.
+    private let admission = Mutex(())
 
-    /// The number of finished repairs that are remembered.
-    package static let keptCount = 32
     package static let runningLimit = 8
 
     package init(_ services: Services) {
@@ -398,23 +391,19 @@ package final class RepairCoordinator: Sendable {
     ///   - ended: called with the ranges that have finished.
     ///   - finished: called when all ranges have finished.
     package func start(
-        _ options: RepairOptions, _ plan: RepairPlan, continuation: RepairContinuation? = nil,
+        _ options: RepairOptions, _ plan: RepairPlan, for operation: Job, continuation: RepairContinuation? = nil,
         ended: @escaping @Sendable ([RepairedRange]) async -> Void = { _ in },
         finished: @escaping @Sendable (RepairReport) async -> Void = { _ in }
     ) throws(RepairRefusal) -> RepairJob {
-        let job = RepairJob(makeID(), options, plan, services, continuation: continuation, ended: ended)
-        let isAdmitted: Bool = jobs.withLock { jobs in
-            guard jobs.count(where: { $0.report.state == .running }) < RepairCoordinator.runningLimit else {
-                return false
+        let job = RepairJob(services.host.makeID(), options, plan, services, continuation: continuation, ended: ended)
+        try admission.withLock { _ throws(RepairRefusal) in
+            guard reports().count(where: { $0.state == .running }) < RepairCoordinator.runningLimit else {
+                throw .tooManyJobs(limit: RepairCoordinator.runningLimit)
             }
-            jobs.append(job)
-            while jobs.count > RepairCoordinator.keptCount + RepairCoordinator.runningLimit {
-                guard let oldest = jobs.firstIndex(where: { $0.report.state != .running }) else { break }
-                jobs.remove(at: oldest)
-            }
-            return true
+            operation.note(detail: job)
         }
-        guard isAdmitted else { throw .tooManyJobs(limit: RepairCoordinator.runningLimit) }
+        operation.whenStopped { job.cancel() }
+        if operation.isStopRequested { job.cancel() }
         services.host.background.run("repair", on: services.host.loops[0]) {
             await job.run()
             await finished(job.report)
@@ -422,28 +411,18 @@ package final class RepairCoordinator: Sendable {
         return job
     }
 
-    /// Returns the reports of all tracked repairs, oldest first (`repair_admin list`).
-    package func reports() -> [RepairReport] { jobs.withLock { $0 }.map(\.report) }
+    private var jobs: [RepairJob] { services.host.jobs.all.compactMap { $0.status.detail as? RepairJob } }
 
-    package func report(_ id: UUID) -> RepairReport? {
-        jobs.withLock { $0.first { $0.id == id } }?.report
-    }
+    /// Returns the reports of the running and the recent repairs, oldest first (`repair_admin list`).
+    package func reports() -> [RepairReport] { jobs.map(\.report) }
 
     /// Cancels a repair. Returns false if no such repair is running.
     package func cancel(_ id: UUID) -> Bool {
-        guard let job = jobs.withLock({ $0.first { $0.id == id } }), job.report.state == .running else { return false }
-        job.cancel()
-        return true
+        jobs.first { $0.id == id && $0.report.state == .running }?.cancel() != nil
     }
 
     /// Cancels all repairs, at shutdown.
     package func stop() {
-        for job in jobs.withLock({ $0 }) { job.cancel() }
-    }
-
-    /// Returns a time-based UUID, as the repair history uses.
-    private func makeID() -> UUID {
-        let ticks = UInt64(bitPattern: services.host.time.wallMicroseconds &* 10 &+ UUID.unixEpoch)
-        return .timeBased(timestamp: ticks, low: services.host.entropy.next())
+        for job in jobs { job.cancel() }
     }
 }

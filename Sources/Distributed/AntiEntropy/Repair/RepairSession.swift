@@ -170,9 +170,7 @@ package final class RepairSession {
         // A stream source knows of a ring change before it streams. So once all replicas agree, everything that this
         // repair has written is in place before any new owner streams from them.
         for attempt in 1...RepairSession.markAttemptLimit where !open.isEmpty {
-            do throws(CancellationError) {
-                if attempt > 1 { try await time.sleep(for: RepairSession.markRetryDelay) }
-            } catch { throw .cancelled }
+            if attempt > 1, await !time.tick(RepairSession.markRetryDelay) { throw .cancelled }
             var undecided: [RangeRepair] = []
             try await mark(open, isFinal: false) { range, responses in
                 if responses.allSatisfy({ $0 == .agreed }) { return agreed.append(range) }

@@ -41,15 +41,14 @@ struct ChangeReplica: Sendable {
             }
         }
         guard isClosed else { return true }
-        let time: any TimeSource = node.services.host.time
-        let deadline: UInt64 = time.monotonicNanoseconds + ChangeReplica.drainNanoseconds
         var lastStamp: Int64?
-        while time.monotonicNanoseconds < deadline {
+        let isDrained: Bool? = try? await node.services.host.time.poll(
+            every: .milliseconds(2), within: .nanoseconds(ChangeReplica.drainNanoseconds)
+        ) {
             if lastStamp == nil, await isIdle(request.base) { lastStamp = ledger.clock.advance(to: 0).now }
-            if let lastStamp, ledger.clock.advance(to: 0).settled >= lastStamp { return true }
-            do { try await time.sleep(for: .milliseconds(2)) } catch { break }
+            return lastStamp.map { ledger.clock.advance(to: 0).settled >= $0 } ?? false
         }
-        return false
+        return isDrained ?? false
     }
 
     private func isIdle(_ base: UUID) async -> Bool {

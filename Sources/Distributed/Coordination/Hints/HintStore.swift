@@ -406,12 +406,11 @@ package final class HintStore: @unchecked Sendable {
 
     /// Flushes the buffered hints to files, so that they are delivered soon.
     package func flush() async {
-        let work = background.run("flush hints", on: loops[0]) { [self] in
+        await background.run("flush hints", on: loops[0]) { [self] in
             // Nothing is delivered after the final flush.
             if !isClosed.load(ordering: .acquiring) { await flush(isLast: false) }
             flushed()
-        }
-        await work.wait()
+        }.wait()
     }
 
     /// Runs `body`, and returns once the hints stored meanwhile have the configured durability.
@@ -441,12 +440,11 @@ package final class HintStore: @unchecked Sendable {
 
     /// Deletes all hints, or those for one replica (`nodetool truncatehints`).
     package func truncate(_ target: NodeID? = nil) async {
-        let work = background.run("truncate hints", on: loops[0]) { [self] in
+        await background.run("truncate hints", on: loops[0]) { [self] in
             await gate.enter()
             await drop(target)
             gate.leave()
-        }
-        await work.wait()
+        }.wait()
     }
 
     private func drop(_ target: NodeID?) async {

@@ -93,12 +93,9 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Waits until this node knows of a newer placement too. Returns false on timeout.
     func hasMoved(since placement: UInt64, within milliseconds: UInt32) async -> Bool {
-        let end: UInt64 = host.time.monotonicNanoseconds &+ UInt64(milliseconds) &* 1_000_000
-        while view.placementEpoch <= placement {
-            guard host.time.monotonicNanoseconds < end else { return false }
-            do { try await host.time.sleep(for: .milliseconds(20)) } catch { return false }
-        }
-        return true
+        (try? await host.time.poll(every: .milliseconds(20), within: .milliseconds(milliseconds)) {
+            view.placementEpoch > placement
+        }) ?? false
     }
 
     private func attempt(

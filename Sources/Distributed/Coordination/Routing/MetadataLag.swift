@@ -134,10 +134,7 @@ package final class MetadataLag: Sendable {
             switch evaluateStatus() {
             case .current: return nil
             case .stale(let staleness): return staleness
-            case .resuming:
-                do throws(CancellationError) {
-                    try await time.sleep(for: MetadataLag.pollInterval)
-                } catch { return nil }
+            case .resuming: guard await time.tick(MetadataLag.pollInterval) else { return nil }
             case .catchingUp:
                 let epoch: UInt64 = target ?? state.withLock { $0.peerEpoch }
                 target = epoch

@@ -128,14 +128,6 @@ package final class PeerLivenessCheck: Sendable {
 
     func forgetLiveSources() { sources.withLock { $0 = [:] } }
 
-    /// Runs until it is canceled.
-    func watchSources(every interval: Duration) async {
-        while !Task.isCancelled, let metadata = services.log.current {
-            await noteLiveSources(in: metadata)
-            guard await host.time.tick(interval) else { return }
-        }
-    }
-
     func noteLiveSources(in metadata: ClusterMetadata) async {
         sources.withLock { known in known = known.filter { metadata.formerReplications[$0.key] != nil } }
         // This includes a replication that waits for an earlier change of its keyspace.

@@ -34,11 +34,12 @@ final class ReplicationSteward: Sendable {
     /// Works until no replication is waiting.
     func run(_ ring: RingOperations) async {
         // Beginning one change can take hours, and others are queued meanwhile.
-        let watch: any BackgroundWork = services.host.background.run("watch sources", on: services.host.loops[0]) {
-            [witness, interval] in await witness.watchSources(every: interval)
+        let watch = TaskSet(services.host)
+        watch.periodically("watch sources", every: interval) { [witness, log = services.log] in
+            if let metadata = log.current { await witness.noteLiveSources(in: metadata) }
         }
         defer {
-            watch.cancel()
+            watch.close()
             witness.forgetLiveSources()
             failures.withLock { $0 = [:] }
         }

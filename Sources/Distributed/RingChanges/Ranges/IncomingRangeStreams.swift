@@ -13,7 +13,7 @@ package actor IncomingRangeStreams {
         /// The fetched ranges, by replication strategy. Keyspace names would not work as keys, because a keyspace may
         /// be dropped and recreated with another replication in the meantime.
         var held: [ReplicationStrategy: TokenRanges] = [:]
-        var work: (any BackgroundWork)?
+        var isRunning: Bool = false
         /// Why the last pull failed. It stays visible while the next one runs.
         var waitReason = ""
         var retryAtNanoseconds: UInt64 = 0
@@ -45,6 +45,7 @@ package actor IncomingRangeStreams {
     private let laggards: @Sendable ([Member]) -> Laggards
     /// By `RingChange.pullID`.
     private var fetches: [UUID: FetchState] = [:]
+    private let jobs: TaskSet
 
     private static let retryNanoseconds: UInt64 = 2_000_000_000
     /// How long a dead node's successor waits for a replica of its datacenter, which may only be restarting, before it
@@ -56,7 +57,7 @@ package actor IncomingRangeStreams {
         laggards: @escaping @Sendable ([Member]) -> Laggards = { _ in Laggards() }
     ) {
         self.laggards = laggards
-        self.host = host
+        (self.host, jobs) = (host, TaskSet(host))
         self.local = local
         self.receiver = receiver
         self.isAlive = isAlive
@@ -100,26 +101,27 @@ package actor IncomingRangeStreams {
         #endif
         fetch.noteWait(isBlocked: !plan.missing.isEmpty, areAllUp: down.isEmpty, at: now)
         let volume: StreamVolume = volume(of: fetch, change.pullID)
-        if fetch.work == nil, !plan.parts.isEmpty, now >= fetch.retryAtNanoseconds {
+        if !fetch.isRunning, !plan.parts.isEmpty, now >= fetch.retryAtNanoseconds {
             fetch.bypassed.formUnion(down)
             var pull = RangePull(of: change, to: local, parts: plan.parts, in: metadata)
             if fetch.finished.total == 0 { pull.laterParts = plan.laterParts }
-            (fetch.work, fetch.sources) = (begin(pull), Set(plan.parts.flatMap(\.sources)))
+            (fetch.isRunning, fetch.sources) = (true, Set(plan.parts.flatMap(\.sources)))
+            begin(pull)
         }
         fetches[change.pullID] = fetch
         let unhealed: [String: TokenRanges] = unhealedRanges(changePlan, needed: plan.needed)
         let held: TokenRanges = unhealed.values.reduce(needed.subtracting(missing)) { $0.subtracting($1) }
         var status: RangeFetchStatus = RangeFetchStatus(
-            state: fetch.work == nil ? .waiting : .running, held: held, waitReason: fetch.waitReason)
+            state: fetch.isRunning ? .running : .waiting, held: held, waitReason: fetch.waitReason)
         if metadata.formats >= .rangeStates {
             (status.bypassed, status.volume) = (fetch.bypassed, volume)
         }
         if missing.isEmpty {
             (status.state, status.waitReason) =
                 unhealed.isEmpty ? (.done, "") : (.waiting, advice(healing: unhealed.keys.sorted()))
-        } else if plan.parts.isEmpty, fetch.work == nil, !plan.missing.isEmpty {
+        } else if plan.parts.isEmpty, !fetch.isRunning, !plan.missing.isEmpty {
             status.waitReason = advice(waitingFor: plan.missing, changePlan)
-        } else if fetch.work != nil, status.waitReason.isEmpty, let source = fetch.sources.intersection(down).min() {
+        } else if fetch.isRunning, status.waitReason.isEmpty, let source = fetch.sources.intersection(down).min() {
             status.waitReason = "The source \(source) is down. Others take its place unless it returns within a minute"
         }
         return status
@@ -152,7 +154,7 @@ package actor IncomingRangeStreams {
     }
 
     private func volume(of fetch: FetchState, _ id: UUID) -> StreamVolume {
-        guard fetch.work != nil || !fetch.waitReason.isEmpty else { return fetch.finished }
+        guard fetch.isRunning || !fetch.waitReason.isEmpty else { return fetch.finished }
         let latest: StreamVolume = receiver.volume(of: id)
         return StreamVolume(
             done: fetch.finished.done + latest.done,
@@ -171,9 +173,8 @@ package actor IncomingRangeStreams {
             + "to see what it needs, or 'nodetool scrub --accept-loss' to continue without the lost data"
     }
 
-    private func begin(_ pull: RangePull) -> any BackgroundWork {
-        let receiver: any RangeReceiver = self.receiver
-        return host.startJob("streaming", of: pull.title) { [self] job in
+    private func begin(_ pull: RangePull) {
+        jobs.startJob("streaming", of: pull.title, key: "\(pull.id)") { [self, receiver] job in
             job.note(error: await fetches[pull.id].flatMap { $0.waitReason.isEmpty ? nil : $0.waitReason })
             job.measure { (receiver.volume(of: pull.id).done, receiver.volume(of: pull.id).total) }
             do {
@@ -196,7 +197,7 @@ package actor IncomingRangeStreams {
 
     private func ended(_ id: UUID, _ waitReason: String) {
         if waitReason.isEmpty, let fetch = fetches[id] { fetches[id]?.finished = volume(of: fetch, id) }
-        fetches[id]?.work = nil
+        fetches[id]?.isRunning = false
         fetches[id]?.waitReason = waitReason
         if waitReason.isEmpty { return }
         reached(.streamRetried)
@@ -205,18 +206,11 @@ package actor IncomingRangeStreams {
 
     /// Cancels and discards the state of changes that have ended, are aborting, or have another plan.
     package func keepOnly(_ changes: [RingChange]) {
-        for (id, fetch) in fetches where !changes.contains(where: { $0.pullID == id && !$0.isAborting }) {
-            fetch.work?.cancel()
-            fetches[id] = nil
-        }
+        fetches = fetches.filter { id, _ in changes.contains { $0.pullID == id && !$0.isAborting } }
+        jobs.cancel { key in !fetches.keys.contains { "\($0)" == key } }
     }
 
-    package func stop() async {
-        let tasks: [any BackgroundWork] = fetches.values.compactMap(\.work)
-        fetches = [:]
-        for work in tasks { work.cancel() }
-        for work in tasks { await work.wait() }
-    }
+    package func stop() async { await jobs.stop() }
 }
 
 extension RangePull {

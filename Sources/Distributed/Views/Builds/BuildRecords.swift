@@ -15,7 +15,6 @@ final class BuildRecords: @unchecked Sendable {
     /// Dropped views whose status rows are still to be deleted.
     private var dropped: [BuildProgress] = []
     private var published: [UUID: String] = [:]
-    private var isPublishing: Bool = false
     var writeStatus: NodeViews.StatusWriter?
 
     private static let magic: UInt32 = 0x4D4C_5642
@@ -72,10 +71,8 @@ final class BuildRecords: @unchecked Sendable {
 
     /// Writes the changed status rows in the background. The next call retries those that fail.
     func publish() {
-        guard !isPublishing, let writeStatus, !dropped.isEmpty || unpublished != nil else { return }
-        isPublishing = true
-        registry.host.background.run("publish view builds", on: registry.host.loops[0]) { [self] in
-            defer { isPublishing = false }
+        guard let writeStatus, !dropped.isEmpty || unpublished != nil else { return }
+        registry.tasks.start("publish view builds") { [self] in
             do {
                 while !registry.isStopped, try await publishNext(writeStatus) {}
             } catch {

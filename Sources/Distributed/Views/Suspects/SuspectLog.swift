@@ -36,7 +36,7 @@ final class SuspectLog: @unchecked Sendable {
     private let layout: KeyLayout
     private var queue: ArraySlice<Entry> = []
     private var queued: Set<Suspect> = []
-    private var writing: (any BackgroundWork)?
+    private lazy var tasks = TaskSet(replica.host)
     private var (lastTimestamp, storedTimestamp): (Int64, Int64) = (0, 0)
     /// Repeated suspects count each time, until a scan corrects the number.
     private var byteCount: Int = 0
@@ -77,9 +77,7 @@ final class SuspectLog: @unchecked Sendable {
         note((suspect, lastTimestamp))
         queue.append((suspect, lastTimestamp))
         queuedByteCount += suspect.key.byteCount
-        if writing == nil {
-            writing = replica.host.background.run("store suspect rows", on: loop) { [self] in await write() }
-        }
+        tasks.start("store suspect rows", on: loop) { await self.write() }
     }
 
     private func note(_ entry: Entry) {
@@ -89,7 +87,6 @@ final class SuspectLog: @unchecked Sendable {
     }
 
     private func write() async {
-        defer { writing = nil }
         while let entry = queue.first {
             var row: DecodedRow = DecodedRow()
             row.marker = RowMarker(timestamp: entry.timestamp)

@@ -178,13 +178,10 @@ package final class SchemaChanges: SchemaStatements {
 
     /// Waits briefly for a keyspace's replication to take effect, which is quick unless it has a lot of data.
     private func waitForPlacement(_ keyspace: String, by deadline: Deadline) async throws -> Bool {
-        let timeout: Duration = deadline.remaining(time)
-        for _ in 0..<Int(min(timeout / 2, SchemaChanges.placementTimeout) / SchemaChanges.placementPollInterval) {
-            guard let current = log.current else { break }
-            if !current.isChangingReplication(of: keyspace), applied?.pendingReason(to: current.epoch) == nil {
-                return true
-            }
-            try await time.sleep(for: SchemaChanges.placementPollInterval)
+        let timeout: Duration = min(deadline.remaining(time) / 2, SchemaChanges.placementTimeout)
+        try await time.poll(every: SchemaChanges.placementPollInterval, within: timeout) {
+            log.current.map { !$0.isChangingReplication(of: keyspace) && applied?.pendingReason(to: $0.epoch) == nil }
+                ?? true
         }
         return log.current?.isChangingReplication(of: keyspace) != true
     }

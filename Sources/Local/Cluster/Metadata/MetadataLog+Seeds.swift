@@ -78,14 +78,11 @@ extension MetadataLog {
         guard node != identity.id, let member = metadata?.member(node), member.state != .left else { return true }
         guard address.port != 0, addressSeen?(node, address) != false else { return false }
         movedMembers[node] = member.internode == address ? nil : address
-        guard !isUpdatingMovedMembers, !movedMembers.isEmpty else { return true }
-        isUpdatingMovedMembers = true
-        inBackground("metadata-moved-members") { log in await log.updateMovedMembers() }
+        if !movedMembers.isEmpty { tasks.start("metadata-moved-members") { await self.updateMovedMembers() } }
         return true
     }
 
     private func updateMovedMembers() async {
-        defer { isUpdatingMovedMembers = false }
         while !isStopped {
             guard let metadata else { return }
             movedMembers = movedMembers.filter { node, address in

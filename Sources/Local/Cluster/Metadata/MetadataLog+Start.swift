@@ -232,14 +232,9 @@ extension MetadataLog {
     /// Catches up from a peer after a restart, because this node may have been removed from the ring. It waits only
     /// briefly, because all nodes may be starting.
     private func catchUpAfterRestart() async {
-        let signal = CatchUpSignal()
-        inBackground("metadata-catch-up") { log in
-            await log.catchUpFromAnyPeer()
-            await signal.finish()
-        }
-        let deadline: UInt64 = host.time.monotonicNanoseconds &+ settings.catchUpTimeout.clampedNanoseconds
-        while !isStopped, await !signal.isFinished, host.time.monotonicNanoseconds < deadline {
-            guard await host.time.tick(.milliseconds(5)) else { return }
+        tasks.start("metadata-catch-up") { await self.catchUpFromAnyPeer() }
+        _ = try? await host.time.poll(every: .milliseconds(5), within: settings.catchUpTimeout) {
+            isStopped || !tasks.contains("metadata-catch-up")
         }
     }
 
@@ -257,15 +252,13 @@ extension MetadataLog {
     /// Updates the voters if they differ from `chosenVoters`. Members wait by rank, so normally only the first
     /// proposes.
     func updateVotersIfNeeded() {
-        guard !isUpdatingVoters, let metadata, metadata.chosenVoters != metadata.voters,
+        guard let metadata, metadata.chosenVoters != metadata.voters,
             metadata.member(identity.id)?.state.isStaying == true
         else { return }
-        isUpdatingVoters = true
-        inBackground("metadata-voters") { log in await log.changeVoters() }
+        tasks.start("metadata-voters") { await self.changeVoters() }
     }
 
     private func changeVoters() async {
-        defer { isUpdatingVoters = false }
         while !isStopped, let metadata, metadata.chosenVoters != metadata.voters {
             let ranked: [NodeID] = metadata.voters + metadata.members.map(\.id).filter { !metadata.voters.contains($0) }
             let rank: Int = ranked.firstIndex(of: identity.id) ?? ranked.count
@@ -293,10 +286,4 @@ extension SocketAddress {
         if left.host != right.host { return left.host.lexicographicallyPrecedes(right.host) }
         return left.port < right.port
     }
-}
-
-/// Signals that the catch-up after a restart has finished.
-private actor CatchUpSignal {
-    private(set) var isFinished = false
-    func finish() { isFinished = true }
 }

@@ -38,6 +38,7 @@ package actor MetadataLog {
     /// Whether this node founded its cluster during this start.
     package internal(set) var hasFounded = false
     let turns: ProposalTurns
+    let tasks: TaskSet
     /// The changes that wait for the proposal lock and may join an earlier one, oldest first.
     var joinableChanges: [JoinableChange] = []
     var attempt: ProposalInFlight?
@@ -55,10 +56,8 @@ package actor MetadataLog {
     var abandonedEpoch: UInt64 = 0
     /// The latest epoch that each member has confirmed as applied.
     var confirmedEpochs: [NodeID: UInt64] = [:]
-    var isUpdatingVoters = false
     /// Members that were seen at an address other than the one in the metadata.
     var movedMembers: [NodeID: SocketAddress] = [:]
-    var isUpdatingMovedMembers = false
     /// Nil unless this node holds back its automatic edits after a restart.
     var latecomers: LatecomerWait?
     /// Called with a member's new address before the metadata has it.
@@ -66,14 +65,13 @@ package actor MetadataLog {
     private var listener: (@Sendable (ClusterMetadata) async -> Void)?
     private var undelivered: [ClusterMetadata] = []
     private var deliveredEpoch: UInt64 = 0
-    private var isDelivering = false
     private var awaitingDelivery: [(epoch: UInt64, continuation: UnsafeContinuation<Void, Never>)] = []
 
     /// - Parameter directory: the metadata directory, shared with `LocalNodeFile` and `SchemaFile`.
     package init(
         host: Host, messenger: any Messenger, directory: String, identity: Identity, settings: Settings = Settings()
     ) {
-        self.host = host
+        (self.host, tasks) = (host, TaskSet(host))
         self.messenger = messenger
         self.identity = identity
         self.settings = settings
@@ -252,10 +250,7 @@ package actor MetadataLog {
         acceptor.decided(value.epoch)
         published.withLock { $0 = value }
         undelivered.append(value)
-        if !isDelivering {
-            isDelivering = true
-            inBackground("metadata-listener") { log in await log.deliver() }
-        }
+        tasks.start("metadata-listener") { await self.deliver() }
         updateVotersIfNeeded()
     }
 
@@ -268,7 +263,6 @@ package actor MetadataLog {
             awaitingDelivery.removeAll { $0.epoch <= value.epoch }
             for waiting in done { waiting.continuation.resume() }
         }
-        isDelivering = false
     }
 
     /// Waits until the listener has processed an epoch that has been published.

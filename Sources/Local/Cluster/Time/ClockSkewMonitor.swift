@@ -25,7 +25,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
     private var nextPeerIndex = 0
     /// The persisted upper bound of the assigned timestamps.
     private var persistedBoundMicroseconds: Int64 = 0
-    private var work: (any BackgroundWork)?
+    private let tasks: TaskSet
 
     private static let magic: UInt32 = 0x4D4C_434B
     private static let format: UInt8 = 1
@@ -44,7 +44,7 @@ package final class ClockSkewMonitor: @unchecked Sendable {
     ) {
         self.clock = clock
         self.local = local
-        self.host = host
+        (self.host, tasks) = (host, TaskSet(host))
         self.messenger = messenger
         self.members = members
         self.changed = changed
@@ -62,28 +62,22 @@ package final class ClockSkewMonitor: @unchecked Sendable {
     ///
     /// - Throws: `MetadataError` if the record cannot be read.
     package func start() async throws {
-        let work = host.background.run("look at clocks", on: host.loops[0]) { [self] in
-            await pollPeers()
-        }
+        tasks.start("look at clocks") { await self.pollPeers() }
         if let payload = try await record.load() {
             do throws(DecodingError) {
                 clock.resume(after: try ClockSkewMonitor.decodeBound(payload))
             } catch { throw MetadataError.corrupt(path: record.path, reason: "\(error)") }
         }
-        await work.wait()
-        self.work = host.background.run("watch clocks", on: host.loops[0]) { [weak self] in
-            while let self {
-                await renewRecord()
-                guard await host.time.tick(ClockSkewMonitor.period) else { return }
-                await pollPeers()
-            }
+        await tasks.wait()
+        tasks.periodically("watch clocks", every: ClockSkewMonitor.period) { [self] in
+            await pollPeers()
+            await renewRecord()
         }
     }
 
     /// Persists the exact latest timestamp, so that the next start needs no safety margin.
     package func stop() async {
-        work?.cancel()
-        await work?.wait()
+        await tasks.stop()
         let latestAssigned: Int64 = clock.latestAssigned
         if latestAssigned > 0 || persistedBoundMicroseconds > 0 { await store(latestAssigned) }
     }

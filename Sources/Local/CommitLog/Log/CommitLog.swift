@@ -15,7 +15,7 @@ public final class CommitLog: Sendable {
     private let segments: LogSegments
     private let writer: LogWriter
     private let replayedPaths: Mutex<[String]>
-    private let background: Mutex<[any BackgroundWork]>
+    private let tasks: TaskSet
 
     private init(
         shards: [CommitLogShard], host: Host, segments: LogSegments, writer: LogWriter, replayedPaths: [String]
@@ -25,7 +25,7 @@ public final class CommitLog: Sendable {
         self.segments = segments
         self.writer = writer
         self.replayedPaths = Mutex(replayedPaths)
-        self.background = Mutex([])
+        self.tasks = TaskSet(host)
     }
 
     /// Opens the commit log for writing, in new segments.
@@ -62,11 +62,8 @@ public final class CommitLog: Sendable {
     }
 
     private func startBackground() {
-        let loop: any Loop = host.loops[0]
-        let maintenance = host.background.run("commitlog.segments", on: loop) { [segments] in await segments.maintain()
-        }
-        let writing = host.background.run("commitlog.writer", on: loop) { [writer] in await writer.run() }
-        background.withLock { $0 = [maintenance, writing] }
+        tasks.start("commitlog.segments") { [segments] in await segments.maintain() }
+        tasks.start("commitlog.writer") { [writer] in await writer.run() }
     }
 
     /// The maximum size of a mutation.
@@ -125,14 +122,10 @@ public final class CommitLog: Sendable {
             outcome = .failure(error)
         }
         writer.stop()
-        let tasks: [any BackgroundWork] = background.withLock { exchange(&$0, with: []) }
         segments.withLock { $0.isClosed = true }
         segments.work.signal()
         segments.readiness.signal()
-        for task in tasks {
-            task.cancel()
-            await task.wait()
-        }
+        await tasks.stop()
         for shard in shards { await shard.loop.value { shard.writer = nil } }
         await segments.close()
         try outcome.get()

@@ -38,7 +38,7 @@ final class LogWriter: Sendable {
     func run() async {
         guard case .periodic(let milliseconds) = options.sync else { return await superviseGroupWriter() }
         while !state.withLock({ $0.isStopped }) {
-            await pause(.milliseconds(max(1, milliseconds)))
+            _ = await segments.host.time.tick(.milliseconds(max(1, milliseconds)))
             if hasEnded { continue }
             do throws(StorageError) { try await syncExclusively() } catch { handleFailure(error) }
         }
@@ -89,11 +89,6 @@ final class LogWriter: Sendable {
         }
     }
 
-    private func pause(_ duration: Duration) async {
-        // The sleep is canceled only at shutdown, when waiters must be woken immediately.
-        guard await segments.host.time.tick(duration) else { return }
-    }
-
     private func wakeWaiting() {
         let waiting: [UnsafeContinuation<Void, Never>] = state.withLock { exchange(&$0.waiting, with: []) }
         for continuation in waiting { continuation.resume() }
@@ -104,7 +99,7 @@ final class LogWriter: Sendable {
     private func superviseGroupWriter() async {
         while true {
             switch await groups.nextHalt() {
-            case .groupWindow(let duration): await pause(duration)
+            case .groupWindow(let duration): _ = await segments.host.time.tick(duration)
             case .awaitingSegment:
                 segments.work.signal()
                 groups.activity.begin()
@@ -113,7 +108,7 @@ final class LogWriter: Sendable {
             case .failed(let error):
                 let isFinal: Bool = hasEnded || handleFailure(error)
                 wakeWaiting()
-                if isFinal { groups.abandon() } else { await pause(LogWriter.retryDelay) }
+                if isFinal { groups.abandon() } else { _ = await segments.host.time.tick(LogWriter.retryDelay) }
             case .drained: wakeWaiting()
             case .stopped: return wakeWaiting()
             }

@@ -129,7 +129,7 @@ package final class CompactionScheduler: @unchecked Sendable {
     /// Starts as many compactions as there are free slots.
     func startCompactions() {
         while !shard.isClosed, let request = nextRequest() {
-            let id: UUID = shard.maintenance.compactor.makeTaskID()
+            let id: UUID = shard.host.makeID()
             let claim: SSTableClaim = SSTableClaim(
                 automatic: request.generations,
                 settled: request.kind == .removeGarbage ? request.generations : request.settledGenerations,

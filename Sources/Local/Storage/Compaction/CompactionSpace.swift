@@ -170,7 +170,7 @@ struct CompactionSpace {
         try shard.maintenance.compactor.checkIsStillValid(compaction.inputs.map(\.generation), of: table)
         // Operators see a waiting compaction, and they and truncations can cancel it.
         let waiting: ActiveCompaction = ActiveCompaction(
-            CompactionRun(inputs: compaction.inputs.map(\.table)), kind, id: shard.maintenance.compactor.makeTaskID())
+            CompactionRun(inputs: compaction.inputs.map(\.table)), kind, id: shard.host.makeID())
         table.compaction.begin(waiting)
         defer {
             table.compaction.end(waiting)

@@ -133,7 +133,7 @@ final class Compactor: @unchecked Sendable {
         try await shard.willDropForeignRows(of: compaction.inputs, in: table)
         try checkIsStillValid(compaction.inputs.map(\.generation), of: table)
         let running = ActiveCompaction(
-            CompactionRun(inputs: compaction.inputs.map(\.table), avoiding: avoided), kind, id: makeTaskID())
+            CompactionRun(inputs: compaction.inputs.map(\.table), avoiding: avoided), kind, id: shard.host.makeID())
         table.compaction.begin(running)
         defer {
             table.compaction.end(running)
@@ -289,7 +289,7 @@ final class Compactor: @unchecked Sendable {
         try checkIsStillValid([file.generation], of: table)
         guard table.rangeState.owned == owned else { throw .cancelled }
         let running: ActiveCompaction = ActiveCompaction(
-            CompactionRun(inputs: [file.table]), .cleanup, id: makeTaskID())
+            CompactionRun(inputs: [file.table]), .cleanup, id: shard.host.makeID())
         table.compaction.begin(running)
         defer {
             table.compaction.end(running)
@@ -331,12 +331,6 @@ final class Compactor: @unchecked Sendable {
         table.replaceSSTables(removing: removed, adding: [])
         table.counters.droppedFileCount += files.count
         shard.directory.retire(files)
-    }
-
-    /// Creates a time-based UUID for a background task.
-    func makeTaskID() -> UUID {
-        let ticks: Int64 = shard.host.time.wallMicroseconds &* 10 &+ UUID.unixEpoch
-        return .timeBased(timestamp: UInt64(bitPattern: ticks), low: shard.host.entropy.next() | 0x0000_0100_0000_0000)
     }
 
     var compactions: [CompactionProgress] {

@@ -114,7 +114,7 @@ final class SSTableClaim: @unchecked Sendable {
         if isGranted { return }
         guard let kind else { return await withUnsafeContinuation { waiter = $0 } }
         let listed: ActiveCompaction = ActiveCompaction(
-            CompactionRun(inputs: []), kind, id: table.shard.maintenance.compactor.makeTaskID())
+            CompactionRun(inputs: []), kind, id: table.shard.host.makeID())
         listed.whenCancelled = { [self] in waiter.take()?.resume() }
         table.compaction.begin(listed)
         await withUnsafeContinuation { waiter = $0 }

@@ -19,11 +19,12 @@ final class BackgroundScrubber: @unchecked Sendable {
     private(set) var corruptionCount = 0
     /// The period within which every SSTable is read; 0 disables scrubbing.
     private(set) var windowSeconds: Int64
-    private var work: (any BackgroundWork)?
+    private let tasks: TaskSet
+    private var isLoaded: Bool = false
     private var savedMicroseconds: Int64 = 0
 
     init(_ shard: ShardStore, windowSeconds: Int64) {
-        self.shard = shard
+        (self.shard, tasks) = (shard, TaskSet(shard.host))
         self.windowSeconds = windowSeconds
         self.cycle = ScrubCycle(
             startedMicroseconds: shard.host.time.wallMicroseconds, stepByteCount: 0)
@@ -41,15 +42,10 @@ final class BackgroundScrubber: @unchecked Sendable {
 
     /// Restarts the background task with the current window. If the window is 0, only stops it.
     func restart() {
-        work?.cancel()
-        guard windowSeconds > 0, !shard.isClosed else {
-            work = nil
-            return
-        }
-        let previous: (any BackgroundWork)? = work
-        work = shard.host.background.run("read all files", on: shard.loop) { [self, shard] in
-            await previous?.wait()
-            if previous == nil { await load() }
+        tasks.cancel { _ in true }
+        guard windowSeconds > 0, !shard.isClosed else { return }
+        tasks.start("read all files", on: shard.loop) { [self, shard] in
+            if !exchange(&isLoaded, with: true) { await load() }
             while !shard.isClosed, !Task.isCancelled {
                 do throws(StorageError) {
                     try await step()
@@ -63,10 +59,8 @@ final class BackgroundScrubber: @unchecked Sendable {
 
     /// Stops the background task and saves its position.
     func stop() async {
-        guard let work else { return }
-        work.cancel()
-        await work.wait()
-        await save()
+        await tasks.stop()
+        if isLoaded { await save() }
     }
 
     // MARK: Cycles
@@ -94,7 +88,7 @@ final class BackgroundScrubber: @unchecked Sendable {
             windowMicroseconds: windowSeconds * 1_000_000, leftByteCount: leftByteCount)
         if due > now {
             let pause: Int64 = min(due - now, BackgroundScrubber.maximumSleepMicroseconds)
-            guard await shard.host.time.tick(.microseconds(pause)) else { return }
+            _ = await shard.host.time.tick(.microseconds(pause))
             return
         }
         // Look up the SSTable only now, because holding a reference keeps it on disk.

@@ -147,12 +147,7 @@ final class MemtableFlusher: @unchecked Sendable {
     private func pauseBeforeRetry() async -> Bool {
         // No background retries may run during commit log replay.
         if shard.isClosed || !shard.hasLog { return false }
-        do {
-            try await shard.host.time.sleep(for: MemtableFlusher.retryDelay)
-        } catch {
-            return false
-        }
-        return true
+        return await shard.host.time.tick(MemtableFlusher.retryDelay)
     }
 
     /// Returns the oldest memtable, plus those after it that fit within `batchLimit`.

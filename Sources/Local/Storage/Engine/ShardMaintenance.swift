@@ -13,8 +13,7 @@ final class ShardMaintenance {
     let indexBuilder: SecondaryIndexBuilder
     let hashSaver: HashTreeSaver
     let corruption: CorruptionHandler
-    /// The running scans for dead rows, by table.
-    var deadRowSearches: [UUID: any BackgroundWork] = [:]
+    let tasks: TaskSet
 
     init(_ shard: ShardStore) {
         self.flusher = MemtableFlusher(shard)
@@ -24,6 +23,7 @@ final class ShardMaintenance {
         self.indexBuilder = SecondaryIndexBuilder(shard)
         self.hashSaver = HashTreeSaver(shard)
         self.corruption = CorruptionHandler(shard)
+        self.tasks = TaskSet(shard.host)
     }
 
     /// Flushes all memtables, as far as the disk allows, and waits for the background tasks. The shard must already be
@@ -33,10 +33,8 @@ final class ShardMaintenance {
         // If this fails, the unflushed data is still in the commit log.
         try? await flusher.flushAll()
         await flusher.waitUntilStopped()
-        await disk.stop()
+        await tasks.stop()
         await scheduler.waitUntilStopped()
-        for search in deadRowSearches.values { await search.wait() }
-        await indexBuilder.stop()
         await hashSaver.stop()
     }
 }

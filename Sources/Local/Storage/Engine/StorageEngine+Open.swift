@@ -210,7 +210,7 @@ extension StorageEngine {
     /// - Parameter tables: tables that were dropped and are defined again. They are created only after that.
     private func finishReplay(_ tables: [TableDefinition]) {
         host.background.run("finish the replay", on: host.loops[0]) { [self] in
-            while true {
+            repeat {
                 do throws(StorageError) {
                     try await flush()
                     try await commitLog.discardReplayed()
@@ -220,8 +220,7 @@ extension StorageEngine {
                 } catch {
                     if case .closed = error { return }
                 }
-                guard await host.time.tick(.seconds(1)) else { return }
-            }
+            } while await host.time.tick(.seconds(1))
         }
     }
 
@@ -249,10 +248,7 @@ extension StorageEngine {
             shard.maintenance.disk.startObserving()
         }
         guard options.isCompactionEnabled, layoutNumber > 1 else { return }
-        let work: any BackgroundWork = host.background.run("convert shards", on: host.loops[0]) {
-            await StripeConversion(engine: self).run()
-        }
-        conversion.withLock { $0 = work }
+        tasks.start("convert shards") { await StripeConversion(engine: self).run() }
     }
 }
 

@@ -30,7 +30,7 @@ public final class StorageEngine: Sendable {
     let origin: Mutex<DataOrigin?>
     let openedSeconds: Int64
     let layoutNumber: UInt32
-    let conversion: Mutex<(any BackgroundWork)?> = Mutex(nil)
+    let tasks: TaskSet
     /// Whether the previous process exited without flushing, so that unlogged writes are lost.
     package let wasInterrupted: Bool
 
@@ -46,7 +46,7 @@ public final class StorageEngine: Sendable {
         self.shards = anchors.map(\.shard)
         self.slices = anchors[0].shard.slices
         self.options = options
-        self.host = host
+        (self.host, tasks) = (host, TaskSet(host))
         self.commitLog = commitLog
         self.startupMessages = startupMessages
         self.health = health
@@ -220,8 +220,7 @@ public final class StorageEngine: Sendable {
 
     /// Flushes all tables and shuts down. Later writes and background work fail with `.closed`.
     package func close() async {
-        let converting: (any BackgroundWork)? = conversion.withLock { $0.take() }
-        converting?.cancel()
+        tasks.close()
         for shard in shards {
             let call = LoopCall<Void>("close a shard", on: shard.loop, of: host) { () throws(StorageError) in
                 await shard.maintenance.corruption.scrubber?.stop()
@@ -230,7 +229,7 @@ public final class StorageEngine: Sendable {
             // If this fails, the unflushed data is still in the commit log.
             try? await call.value()
         }
-        await converting?.wait()
+        await tasks.wait()
         do throws(StorageError) {
             try await commitLog.close()
             if commitLog.isFullyFlushed {

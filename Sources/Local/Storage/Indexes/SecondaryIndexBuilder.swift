@@ -11,7 +11,6 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
     private unowned let shard: ShardStore
     /// The tables whose missing index files are to be built.
     private var indexQueue: [TableStore] = []
-    private var indexer: (any BackgroundWork)?
 
     init(_ shard: ShardStore) {
         self.shard = shard
@@ -65,16 +64,11 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
     func requestIndexing(_ table: TableStore) {
         guard !table.indexes.isEmpty, shard.isOpen, !shard.isClosed else { return }
         if !indexQueue.contains(where: { $0 === table }) { indexQueue.append(table) }
-        guard indexer == nil else { return }
-        indexer = shard.host.background.run("build indexes", on: shard.loop) { [self, shard] in
-            await drainIndexQueue()
-            indexer = nil
-            withExtendedLifetime(shard) {}
-        }
+        shard.maintenance.tasks.start("build indexes", on: shard.loop) { [self, shard] in await drainIndexQueue(shard) }
     }
 
     /// A failed file is retried after all others, so that a corrupt SSTable does not block other indexes.
-    private func drainIndexQueue() async {
+    private func drainIndexQueue(_ shard: ShardStore) async {
         while !shard.isClosed {
             let unfinished: [TableStore] = await indexQueuedTables()
             if unfinished.isEmpty || shard.isClosed { return }
@@ -161,12 +155,6 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         let isStillNeeded: Bool =
             table.sstables.contains { $0.generation == file.generation } && table.indexes.contains { $0 === index }
         if !isStillNeeded { shard.directory.retire(index.remove([file.generation])) }
-    }
-
-    /// Cancels the background task and waits for it to finish.
-    func stop() async {
-        indexer?.cancel()
-        await indexer?.wait()
     }
 }
 

@@ -12,7 +12,7 @@ extension TableStore {
     func searchDeadRows() {
         guard !dead.isSearching, shard.isOpen, !shard.isClosed else { return }
         dead.beginSearch()
-        shard.maintenance.deadRowSearches[id] = shard.host.background.run("find dead rows", on: shard.loop) { [self] in
+        shard.maintenance.tasks.start("find dead rows", key: "\(id)", on: shard.loop) { [self] in
             while let scanOrigin = dead.nextOrigin() {
                 do throws(StorageError) {
                     for isReversed in [false, true] {
@@ -26,7 +26,6 @@ extension TableStore {
                 }
                 dead.finishScan(of: scanOrigin.token)
             }
-            shard.maintenance.deadRowSearches[id] = nil
         }
     }
 

@@ -95,8 +95,8 @@ final class ShardBackups: @unchecked Sendable {
         let files: [LiveSSTable] = table.sstables
         let unneeded: TokenRanges = table.rangeState.states.tokens { !$0.isNeeded }
         for (fileIndex, file) in files.enumerated() {
-            if let linksPerSecond, fileIndex > 0 {
-                try await pause(.nanoseconds(1_000_000_000 / Int64(linksPerSecond)))
+            if let linksPerSecond, fileIndex > 0, await !host.time.tick(.seconds(1) / linksPerSecond) {
+                throw .cancelled
             }
             let name: String = SnapshotFileName.of(file, shard: index)
             var stale: TokenRanges = file.entry.discarded
@@ -127,14 +127,6 @@ final class ShardBackups: @unchecked Sendable {
             } catch {
                 // A missing file cannot be linked.
             }
-        }
-    }
-
-    private func pause(_ duration: Duration) async throws(StorageError) {
-        do throws(CancellationError) {
-            try await host.time.sleep(for: duration)
-        } catch {
-            throw .cancelled
         }
     }
 

@@ -26,9 +26,7 @@ final class DiskBackpressure: @unchecked Sendable {
     /// Whether the shard has taken only deletions at some time since its last flush. They are flushed before the polling ends.
     private var mayHoldDeletions: Bool = false
     private var lastFlushNanoseconds: UInt64 = 0
-    private var work: (any BackgroundWork)?
-    /// Whether a renewal was requested while one was running.
-    private var isOutdated: Bool = false
+    private var isRenewing: Bool = false
     private var timer: (any LoopTimer)?
 
     init(_ shard: ShardStore) {
@@ -59,7 +57,7 @@ final class DiskBackpressure: @unchecked Sendable {
         if isPaused, ShardStore.onlyDeletes(mutation) { return }
         if let refusal, pressure == .full || !ShardStore.onlyDeletes(mutation) { throw refusal }
         guard shard.budget.mutationByteCount >= renewalByteCount else { return }
-        if work == nil, timer == nil, shard.maintenance.flusher.flushFailure == nil { requestRenewal() }
+        if !isRenewing, timer == nil, shard.maintenance.flusher.flushFailure == nil { requestRenewal() }
         guard shard.budget.mutationByteCount >= creditEndByteCount else { return }
         guard let failure = shard.maintenance.flusher.flushFailure else { throw .overloaded }
         shard.health.setWriteRejection(.shard(shard.index), failure)
@@ -77,11 +75,10 @@ final class DiskBackpressure: @unchecked Sendable {
 
     func requestRenewal() {
         guard !shard.isClosed, shard.hasLog else { return }
-        isOutdated = true
-        guard work == nil else { return }
-        work = shard.host.background.run("check the disk space", on: shard.loop) { [self, shard] in
-            while exchange(&isOutdated, with: false), !shard.isClosed { await renew() }
-            work = nil
+        isRenewing = true
+        shard.maintenance.tasks.start("check the disk space", on: shard.loop) { [self, shard] in
+            if !shard.isClosed { await renew() }
+            isRenewing = false
         }
     }
 
@@ -172,11 +169,5 @@ final class DiskBackpressure: @unchecked Sendable {
             shard.maintenance.disk.timer = nil
             shard.maintenance.disk.requestRenewal()
         }
-    }
-
-    /// The shard must already be closed.
-    func stop() async {
-        timer?.cancel()
-        await work?.wait()
     }
 }

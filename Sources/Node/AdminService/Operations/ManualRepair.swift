@@ -98,11 +98,9 @@ struct ManualRepair: Sendable {
         }
         let history: RepairHistory = services.history(of: options)
         let job: RepairJob = try coordinator.start(
-            options, first, continuation: continuation, ended: { await history.note($0) },
+            options, first, for: operation, continuation: continuation, ended: { await history.note($0) },
             finished: { await history.finish($0) })
         history.begin(job.report, first.remainder(after: progress ?? RepairProgress()))
-        operation.whenStopped { job.cancel() }
-        if operation.isStopRequested { job.cancel() }
         return job
     }
 

@@ -33,10 +33,9 @@ final class StopAdvisor: StopAdvising {
         if waiters > StopAdvisor.stopWaiterLimit { remaining = .zero }
         while true {
             let advice: StopAdvice = try await currentAdvice()
-            guard case .temporarilyUnsafe = advice, remaining > .zero else { return advice }
-            do throws(CancellationError) {
-                try await time.sleep(for: min(remaining, StopAdvisor.pollInterval))
-            } catch { return advice }
+            guard case .temporarilyUnsafe = advice, remaining > .zero,
+                await time.tick(min(remaining, StopAdvisor.pollInterval))
+            else { return advice }
             remaining -= StopAdvisor.pollInterval
         }
     }

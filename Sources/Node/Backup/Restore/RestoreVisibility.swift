@@ -19,15 +19,12 @@ final class RestoreVisibility: Sendable {
 
     /// - Returns: a warning for each live node that has not confirmed in time.
     func wait(for job: BackupJob) async throws -> [String] {
-        let time: any TimeSource = context.host.time
-        let start: UInt64 = time.monotonicNanoseconds
-        while case let warnings = try await ask(about: job, timeout: .seconds(3)), !warnings.isEmpty {
-            if .nanoseconds(time.monotonicNanoseconds &- start) > RestoreVisibility.confirmationTimeout {
-                return warnings
-            }
-            try await time.sleep(for: .milliseconds(100))
+        var warnings: [String] = []
+        try await context.host.time.poll(every: .milliseconds(100), within: RestoreVisibility.confirmationTimeout) {
+            warnings = try await ask(about: job, timeout: .seconds(3))
+            return warnings.isEmpty
         }
-        return []
+        return warnings
     }
 
     /// The jobs as clients see them: a restore is running for as long as `wait` would not return.

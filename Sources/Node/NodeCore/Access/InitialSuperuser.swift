@@ -31,14 +31,10 @@ struct InitialSuperuser {
         guard try !configuration.access().methods.isEmpty else { return }
         if try await attempt(isFirst: true) { return }
         host.background.run("make the first role", on: host.loops[0]) {
-            while true {
-                do {
-                    try await host.time.sleep(for: InitialSuperuser.retryInterval)
-                    if try await attempt(isFirst: false) { return }
-                } catch is CancellationError { return } catch {
-                    log.error("The initial superuser could not be created", metadata: ["reason": "\(error)"])
-                    return
-                }
+            do {
+                while await host.time.tick(InitialSuperuser.retryInterval), try await !attempt(isFirst: false) {}
+            } catch is CancellationError {} catch {
+                log.error("The initial superuser could not be created", metadata: ["reason": "\(error)"])
             }
         }
     }

@@ -38,7 +38,7 @@ actor IdentityWatch {
     private var announcedSequences: [NodeID: UInt64] = [:]
     private var hasObjection: Bool = false
     private var liveness: Liveness?
-    private var tasks: [any BackgroundWork] = []
+    private let tasks: TaskSet
     private var isStopped: Bool = false
 
     private var register: MemberRegister { exchange.register }
@@ -47,7 +47,7 @@ actor IdentityWatch {
         self.local = local
         self.exchange = exchange
         self.seeds = seeds
-        self.host = host
+        (self.host, tasks) = (host, TaskSet(host))
         self.log = log
     }
 
@@ -95,10 +95,8 @@ actor IdentityWatch {
     /// - Parameter resign: takes the node out of service.
     func begin(_ recovery: ImageRecovery, _ liveness: Liveness, resign: @escaping @Sendable () async -> Void) {
         self.liveness = liveness
-        tasks = [
-            host.background.run("advance position", on: host.loops[0]) { await self.keepAdvancing(recovery) },
-            host.background.run("ask silent peers", on: host.loops[0]) { await self.keepAsking(recovery, resign) },
-        ]
+        tasks.start("advance position") { await self.keepAdvancing(recovery) }
+        tasks.start("ask silent peers") { await self.keepAsking(recovery, resign) }
     }
 
     private var livePeers: [NodeID] { register.peers.filter { liveness?.isAlive($0) == true } }
@@ -106,7 +104,7 @@ actor IdentityWatch {
     private func keepAdvancing(_ recovery: ImageRecovery) async {
         var covered: (changeCount: Int, epoch: UInt64) = (0, 0)
         var idleCount: Int = 0
-        while await pause(IdentityWatch.tick) {
+        while await host.time.tick(IdentityWatch.tick), !isStopped {
             if register.peers.isEmpty { continue }
             let present: (Int, UInt64) = (await recovery.engine.changeCount(), recovery.metadata.epoch)
             idleCount += 1
@@ -133,7 +131,7 @@ actor IdentityWatch {
     }
 
     private func keepAsking(_ recovery: ImageRecovery, _ resign: @escaping @Sendable () async -> Void) async {
-        while await pause(IdentityWatch.searchInterval) {
+        while await host.time.tick(IdentityWatch.searchInterval), !isStopped {
             await register.admitChallengers { await exchange.isRunning($0, at: $1, besides: nil) }
             let responses: [Witness] = await exchange.ask(silentAddresses + exchange.takeUnknownClaimant())
             guard hasObjection || responses.contains(where: { $0.response.verdict != .accepted }) else { continue }
@@ -167,11 +165,11 @@ actor IdentityWatch {
 
     /// Leaves the peers a position that no image of the running node has.
     func stop() async {
-        for task in tasks { task.cancel() }
+        tasks.close()
         // If this fails, the peers keep the previous position.
         try? await writing {
             isStopped = true
-            if !tasks.isEmpty, !register.peers.isEmpty { try await register.advance(past: []) }
+            if liveness != nil, !register.peers.isEmpty { try await register.advance(past: []) }
         }
         let addresses: [SocketAddress] = livePeers.compactMap { register.entry(of: $0)?.address }
         _ = await exchange.ask(addresses, timeout: IdentityWatch.farewellTimeout)
@@ -236,11 +234,5 @@ actor IdentityWatch {
         defer { gate.leave() }
         if isStopped { throw CancellationError() }
         try await body()
-    }
-
-    /// Returns false if the node is stopping.
-    private func pause(_ duration: Duration) async -> Bool {
-        do { try await host.time.sleep(for: duration) } catch { return false }
-        return !isStopped
     }
 }

@@ -57,7 +57,7 @@ actor MetadataFollower {
     private var schema: Schema?
     private var access: AccessRules?
     private var formats: FormatVersion?
-    private var isRetrying = false
+    private let tasks: TaskSet
     private var isBusy = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
 
@@ -65,7 +65,7 @@ actor MetadataFollower {
         self.local = local
         self.address = address
         self.messages = messages
-        self.host = host
+        (self.host, tasks) = (host, TaskSet(host))
         self.log = log
         self.departed = DepartedPeers(messages.service, host)
         messages.service.postponeRequests(until: applied)
@@ -139,7 +139,7 @@ actor MetadataFollower {
                 "Cannot apply a cluster metadata change on this node; retrying",
                 metadata: ["epoch": "\(metadata.epoch)", "reason": "\(reason)"])
             applied.failed(reason)
-            return scheduleRetry(services)
+            return tasks.start("apply metadata again") { await self.retryWithBackoff(services) }
         }
         await services.views.follow(metadata)
         services.changes.follow(metadata.schema)
@@ -147,7 +147,9 @@ actor MetadataFollower {
         services.gossip.publish(.schema, metadata.schema.version.description)
         services.gossip.publish(.metadataEpoch, String(metadata.epoch))
         await services.ring.follow(metadata)
-        if await services.schema.hasDroppedTables { scheduleRetry(services) }
+        if await services.schema.hasDroppedTables {
+            tasks.start("apply metadata again") { await self.retryWithBackoff(services) }
+        }
     }
 
     /// Another release may have accepted compaction options that this one cannot use.
@@ -165,14 +167,7 @@ actor MetadataFollower {
         }
     }
 
-    private func scheduleRetry(_ services: Services) {
-        if isRetrying { return }
-        isRetrying = true
-        host.background.run("apply metadata again", on: host.loops[0]) { await self.retryWithBackoff(services) }
-    }
-
     private func retryWithBackoff(_ services: Services) async {
-        defer { isRetrying = false }
         var backoff = Backoff(from: .milliseconds(250), to: .seconds(30))
         while await host.time.tick(backoff.next()) {
             await enter()
@@ -181,7 +176,7 @@ actor MetadataFollower {
             let isBehind: Bool = applied.epoch < latest?.epoch ?? 0
             leave()
             if let failure {
-                if case StorageError.closed = failure { return }
+                if case StorageError.closed = failure { return tasks.close() }
                 log.warning(
                     "The files of a dropped table are still on disk and will be removed later",
                     metadata: ["reason": "\(StorageFailure.message(failure))"])

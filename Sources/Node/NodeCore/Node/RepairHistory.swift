@@ -137,7 +137,7 @@ package final class RepairHistory: Sendable {
         let localAddress: SocketAddress = members.member(local)?.internode ?? .loopback(port: 0)
         return [
             RepairHistory.text(target.table.keyspace), RepairHistory.text(target.table.name),
-            .bytes(makeID(range.endedAtMicroseconds).bytes), .bytes(range.job.bytes),
+            .bytes(host.makeID(at: range.endedAtMicroseconds).bytes), .bytes(range.job.bytes),
             RepairHistory.text(target.range.start.description), RepairHistory.text(target.range.end.description),
             .bytes(localAddress.host), RepairHistory.int(Int32(localAddress.port)),
             .bytes(CollectionValue.set(addresses.map(\.host), of: .inet)),
@@ -146,11 +146,6 @@ package final class RepairHistory: Sendable {
             RepairHistory.time(range.startedAtMicroseconds), RepairHistory.time(range.endedAtMicroseconds),
             range.failure.map { RepairHistory.text($0.message { NodeRepair.name(of: $0, in: members) }) } ?? .unset,
         ]
-    }
-
-    private func makeID(_ microseconds: Int64) -> UUID {
-        .timeBased(
-            timestamp: UInt64(bitPattern: microseconds &* 10 &+ UUID.unixEpoch), low: host.entropy.next())
     }
 
     /// Returns false if the write failed.

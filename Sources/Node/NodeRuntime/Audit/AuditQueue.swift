@@ -8,20 +8,18 @@ final class AuditQueue: Sendable {
         var lines: [[UInt8]] = []
         /// The size of the queued lines plus those being written.
         var byteCount = 0
-        var isWriting = false
         /// Set on close. From then on, a failed write is not retried.
         var isClosing = false
         var droppedCount = 0
         var dropLogLimiter = LogLimiter()
         /// Requests that wait for space.
         var spaceWaiters: [UnsafeContinuation<Void, Never>] = []
-        /// Callers that wait for the queue to drain.
-        var drainWaiters: [UnsafeContinuation<Void, Never>] = []
     }
 
     private let state = Mutex(State())
     private let files: AuditFiles
     private let host: Host
+    private let tasks: TaskSet
     private let log: Logger
     private let byteLimit: Int
     private let blocksWhenFull: Bool
@@ -32,7 +30,7 @@ final class AuditQueue: Sendable {
 
     init(_ options: AuditOptions, _ files: AuditFiles, on host: Host, _ log: Logger) {
         self.files = files
-        self.host = host
+        (self.host, tasks) = (host, TaskSet(host))
         self.log = log
         self.byteLimit = options.queueByteLimit
         self.blocksWhenFull = options.blocksWhenFull
@@ -62,15 +60,13 @@ final class AuditQueue: Sendable {
     }
 
     private func enqueue(_ line: [UInt8], upTo limit: Int) -> Bool {
-        let (isAccepted, startsWriter): (Bool, Bool) = state.withLock { state in
-            guard state.byteCount < limit || state.isClosing else { return (false, false) }
+        state.withLock { state in
+            guard state.byteCount < limit || state.isClosing else { return false }
             state.lines.append(line)
             state.byteCount += line.count
-            defer { state.isWriting = true }
-            return (true, !state.isWriting)
+            if state.lines.count == 1 { tasks.start("audit log") { await self.write() } }
+            return true
         }
-        if startsWriter { host.background.run("audit log", on: host.loops[0]) { [self] in await write() } }
-        return isAccepted
     }
 
     private func drop(_ count: Int) {
@@ -83,31 +79,18 @@ final class AuditQueue: Sendable {
     }
 
     private func write() async {
-        while let lines = dequeueAll() {
-            var block: [UInt8] = []
-            var count = 0
-            for (index, line) in lines.enumerated() {
-                block += line
-                count += 1
-                if block.count < AuditQueue.blockByteCount, index + 1 < lines.count { continue }
-                if await !store(block) { drop(count) }
-                release(block.count)
-                block.removeAll(keepingCapacity: true)
-                count = 0
-            }
+        let lines: [[UInt8]] = state.withLock { exchange(&$0.lines, with: []) }
+        var block: [UInt8] = []
+        var count = 0
+        for (index, line) in lines.enumerated() {
+            block += line
+            count += 1
+            if block.count < AuditQueue.blockByteCount, index + 1 < lines.count { continue }
+            if await !store(block) { drop(count) }
+            release(block.count)
+            block.removeAll(keepingCapacity: true)
+            count = 0
         }
-    }
-
-    /// Dequeues all lines. Returns nil if there are none; the next line added then starts a new writer.
-    private func dequeueAll() -> [[UInt8]]? {
-        let (lines, drainWaiters): ([[UInt8]], [UnsafeContinuation<Void, Never>]) = state.withLock { state in
-            let lines: [[UInt8]] = exchange(&state.lines, with: [])
-            guard lines.isEmpty else { return (lines, []) }
-            state.isWriting = false
-            return ([], exchange(&state.drainWaiters, with: []))
-        }
-        for continuation in drainWaiters { continuation.resume() }
-        return lines.isEmpty ? nil : lines
     }
 
     /// Retries the write until it succeeds. Returns false if the log is closed first.
@@ -124,10 +107,7 @@ final class AuditQueue: Sendable {
                 }
                 hasFailed = true
             }
-            if state.withLock({ $0.isClosing }) { return false }
-            do throws(CancellationError) {
-                try await host.time.sleep(for: AuditQueue.retryInterval)
-            } catch { return false }
+            guard !state.withLock(\.isClosing), await host.time.tick(AuditQueue.retryInterval) else { return false }
         }
     }
 
@@ -142,19 +122,9 @@ final class AuditQueue: Sendable {
 
     /// Wakes all blocked requests, writes the queued lines and closes the files.
     func close() async {
-        let spaceWaiters: [UnsafeContinuation<Void, Never>] = state.withLock { state in
-            state.isClosing = true
-            return exchange(&state.spaceWaiters, with: [])
-        }
-        for continuation in spaceWaiters { continuation.resume() }
-        await withUnsafeContinuation { continuation in
-            let isDone: Bool = state.withLock { state in
-                if state.isWriting { state.drainWaiters.append(continuation) }
-                return !state.isWriting
-            }
-            if isDone { continuation.resume() }
-        }
-        let files: AuditFiles = self.files
-        await host.background.run("close the audit log", on: host.loops[0]) { await files.close() }.wait()
+        state.withLock { $0.isClosing = true }
+        release(0)
+        await tasks.wait()
+        await host.background.run("close the audit log", on: host.loops[0]) { [files] in await files.close() }.wait()
     }
 }

@@ -23,7 +23,6 @@ package final class TraceExporter: Sendable {
     private struct State {
         var waiting: [CompletedTrace] = []
         var lostCount = 0
-        var isSending = false
         var limiter = LogLimiter()
     }
 
@@ -32,6 +31,7 @@ package final class TraceExporter: Sendable {
     private let endpoint: TraceEndpoint
     private let spans: TraceSpans
     private let host: Host
+    private let tasks: TaskSet
     private let log: Logger
 
     package init(_ endpoint: TraceEndpoint, hostID: UUID, on host: Host, _ log: Logger) async throws {
@@ -44,7 +44,7 @@ package final class TraceExporter: Sendable {
         self.endpoint = endpoint
         self.collector = AdminClient(endpoint.host, port: endpoint.port, security: security, host: host)
         self.spans = TraceSpans(hostID: hostID, entropy: host.entropy)
-        self.host = host
+        (self.host, tasks) = (host, TaskSet(host))
         self.log = log
     }
 
@@ -55,32 +55,24 @@ package final class TraceExporter: Sendable {
             } else {
                 state.lostCount += 1
             }
-            defer { state.isSending = true }
-            return !state.isSending
+            return state.waiting.count == 1
         }
-        if mustBegin { host.background.run("export traces", on: host.loops[0]) { [self] in await send() } }
+        if mustBegin { tasks.start("export traces") { await self.send() } }
     }
 
-    /// Sends the queued traces once per interval, until an interval passes without any.
+    /// Sends the traces that have gathered after an interval.
     private func send() async {
-        while await host.time.tick(TraceExporter.interval) {
-            let (traces, lostCount): ([CompletedTrace], Int) = state.withLock { state in
-                defer { (state.waiting, state.lostCount) = ([], 0) }
-                if state.waiting.isEmpty { state.isSending = false }
-                return (state.waiting, state.lostCount)
-            }
-            if traces.isEmpty { return }
-            let body: [UInt8] = Array(spans.message(of: traces).compactText.utf8)
-            var reason: String?
-            do throws(AdminClientError) {
-                let response: HTTPResponse = try await deliver(body)
-                reason = TraceExporter.loss(in: response)
-            } catch {
-                reason = TraceExporter.message(error)
-            }
-            if let reason { logLoss(reason, traces.count + lostCount) }
-            if reason == nil, lostCount > 0 { logLoss("the export queue is full", lostCount) }
+        guard await host.time.tick(TraceExporter.interval) else { return }
+        let (traces, lostCount): ([CompletedTrace], Int) = state.withLock {
+            (exchange(&$0.waiting, with: []), exchange(&$0.lostCount, with: 0))
         }
+        if traces.isEmpty { return }
+        let reason: String?
+        do throws(AdminClientError) {
+            reason = TraceExporter.loss(in: try await deliver(Array(spans.message(of: traces).compactText.utf8)))
+        } catch { reason = TraceExporter.message(error) }
+        if let reason { logLoss(reason, traces.count + lostCount) }
+        if reason == nil, lostCount > 0 { logLoss("the export queue is full", lostCount) }
     }
 
     /// Sends a message, and retries while the collector reports that it is busy.

@@ -258,7 +258,7 @@ import Testing
                 await test.pause(.milliseconds(500))
                 _ = node.repairs.cancel(job.id)
             }
-            return (report, node.repairs.report(report.id) == report, node.repairs.cancel(report.id))
+            return (report, node.repairs.reports().last == report, node.repairs.cancel(report.id))
         }
         #expect(report.state == .cancelled)
         #expect(report.doneRangeCount < report.rangeCount)

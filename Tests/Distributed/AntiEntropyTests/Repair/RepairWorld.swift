@@ -31,7 +31,8 @@ extension CoordinatedNode {
     ) async throws -> RepairReport {
         let plan = try plan(options, tables.map { CoordinatedNode.repairTable($0) })
         let end = AwaitedReport()
-        let job = try repairs.start(options, plan, finished: { report in end.set(report) })
+        let job = try repairs.start(
+            options, plan, for: host.startJob("repair", isRequested: true) { _ in }, finished: { end.set($0) })
         await whileRunning(job)
         return await end.wait()
     }
