@@ -91,6 +91,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let repairPolicies = FormatVersion(rawValue: 16)
     /// Nodes that compete for the metadata take turns.
     package static let proposalTurns = FormatVersion(rawValue: 16)
+    /// A message says whether the clocks of its sender and its receiver are skewed.
+    package static let skewFlags = FormatVersion(rawValue: 16)
 
     /// A counter leader with a slow disk can decline an update.
     package static let decliningLeaders = FormatVersion(rawValue: 16)

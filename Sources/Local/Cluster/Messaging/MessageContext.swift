@@ -23,7 +23,7 @@ package struct MessageCallbacks: Sendable {
     /// Returns the clock that is sent to peers, in microseconds. Called once per loop iteration.
     package var clock: @Sendable () -> Int64
     /// Reports the highest clock among the messages of a frame.
-    package var clockSeen: @Sendable (Int64) -> Void = { _ in }
+    package var clockSeen: @Sendable (Int64, _ isSkewed: Bool) -> Void = { _, _ in }
     /// Reports that a peer has a later epoch. Each loop calls it once a second while that is the case.
     package var epochSeen: @Sendable (NodeID, UInt64) -> Void = { _, _ in }
     /// Reports that a member connected from an address other than its recorded one.

@@ -73,6 +73,11 @@ package final class MessageService: Messenger, Sendable {
         for shard in shards { shard.run { $0.checksWrites = $0.formats >= .checkedWrites } }
     }
 
+    /// Keeps the peers with a skewed clock from following this node's data clock (docs/decisions/clocks.md).
+    package func follow(_ skew: ClockSkew) {
+        for shard in shards { shard.run { $0.skewedPeers = skew.skewedPeers.map(\.node) } }
+    }
+
     package func setMembers(_ members: [Member]) {
         context.register?.setMembers(members)
         context.health.retain(members)

@@ -280,7 +280,7 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
             if header.epoch > shard.turn.epoch, !isUnverified { shard.observeEpoch(header.epoch, of: link.peer) }
             if header.clock > latestClock {
                 latestClock = header.clock
-                shard.context.callbacks.clockSeen(latestClock)
+                shard.context.callbacks.clockSeen(latestClock, header.flags & MessageHeader.skewed != 0)
             }
             shard.dispatch(header, body, link)
             guard phase == .open else { return nil }

@@ -172,7 +172,7 @@ public final class PeerLink: @unchecked Sendable {
 
     /// Cold: marks the current request as part of a trace.
     func markTraced(_ session: UUID) {
-        output.overwrite(MessageHeader.traced, at: messageStart + MessageHeader.flagsOffset)
+        output.overwrite(MessageHeader.traced | shard.skewFlag(for: self), at: messageStart + MessageHeader.flagsOffset)
         output.write(session.high)
         output.write(session.low)
     }
@@ -241,8 +241,9 @@ public final class PeerLink: @unchecked Sendable {
         }
         messageStart = output.count
         let header = MessageHeader(
-            verbNumber: verbNumber, flags: flags, id: id, epoch: placement == 0 ? shard.turn.epoch : placement,
-            clock: shard.turn.clock, timeoutMilliseconds: timeoutMilliseconds)
+            verbNumber: verbNumber, flags: flags | shard.skewFlag(for: self), id: id,
+            epoch: placement == 0 ? shard.turn.epoch : placement, clock: shard.turn.clock,
+            timeoutMilliseconds: timeoutMilliseconds)
         header.begin(in: &output)
     }
 

@@ -37,6 +37,8 @@ public final class ShardMessages: @unchecked Sendable {
     var applied: AppliedEpoch?
     /// Whether `formats` is at least `checkedWrites`. Hot: once per write.
     public internal(set) var checksWrites: Bool
+    /// The peers whose clocks differ from this node's by more than synchronized clocks do.
+    var skewedPeers: [NodeID] = []
     private var epochReports = EpochReportLimiter()
     var sampling = HealthSampling()
     var delays: AddedDelays {
@@ -217,6 +219,12 @@ public final class ShardMessages: @unchecked Sendable {
     /// Makes the next messages carry the current clock, and not that of the iteration's start. Their effects then have later
     /// times than everything that this node has done.
     package func renewClock() { beginTurn() }
+
+    /// Hot: once per message.
+    @inline(__always)
+    func skewFlag(for link: PeerLink) -> UInt8 {
+        !skewedPeers.isEmpty && skewedPeers.contains(link.peer) && formats >= .skewFlags ? MessageHeader.skewed : 0
+    }
 
     private func beginTurn() {
         turn.begin(

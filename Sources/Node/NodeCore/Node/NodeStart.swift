@@ -419,7 +419,8 @@ struct NodeStart {
             clock: membership.messages.clock.data, local: NodeID(local.hostID), host: host,
             messenger: membership.messages.service, directory: configuration.dataDirectory + "/metadata",
             members: { metadata.current?.members.filter { $0.state != .left }.map(\.id) ?? [] },
-            changed: { skew in
+            changed: { [service = membership.messages.service] skew in
+                service.follow(skew)
                 condition.note(.time, skew.fault)
                 NodeStart.logClockSkew(skew, log)
             })

@@ -41,9 +41,9 @@ package final class NodeMessages: Sendable {
         let clock = HybridClock(time: host.time)
         let listeners = Listeners()
         var callbacks = MessageCallbacks { clock.data.current }
-        callbacks.clockSeen = { seen in
+        callbacks.clockSeen = { seen, isSkewed in
             clock.observe(seen)
-            clock.data.observe(seen)
+            if !isSkewed { clock.data.observe(seen) }
         }
         callbacks.epochSeen = { node, epoch in listeners.log?.observed(epoch: epoch, at: node) }
         callbacks.addressSeen = { node, address in

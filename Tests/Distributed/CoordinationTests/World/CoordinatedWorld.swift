@@ -208,7 +208,7 @@ final class CoordinatedNode: @unchecked Sendable {
             node: member.id, address: member.internode, datacenter: member.datacenter, clusterName: "test",
             clusterID: UUID(high: 5, low: 5), written: .newest)
         var callbacks = MessageCallbacks { clock.current }
-        callbacks.clockSeen = { clock.observe($0) }
+        callbacks.clockSeen = { seen, _ in clock.observe(seen) }
         return MessageService(host: host, identity: identity, callbacks: callbacks)
     }
 

@@ -143,7 +143,7 @@ import Testing
     @Test func messagesThatNoWriterMakesAreRefused() {
         let good = Array(Self.frame([[1, 2]]).dropFirst(16))
         #expect(Self.read(forged(good, uncompressed: 0)).messages.count == 1)
-        for (offset, value) in [(0, UInt8(1)), (3, 200), (3, 31), (5, 2), (5, 6), (5, 8), (6, 1), (7, 1)] {
+        for (offset, value) in [(0, UInt8(1)), (3, 200), (3, 31), (5, 2), (5, 6), (5, 16), (6, 1), (7, 1)] {
             var corrupted = good
             corrupted[offset] = value
             #expect(Self.read(forged(corrupted, uncompressed: 0)).fault == .corruptMessage, "byte \(offset)")

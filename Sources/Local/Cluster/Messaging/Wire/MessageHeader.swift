@@ -11,6 +11,8 @@ package struct MessageHeader: Equatable, Sendable {
     package static let failure: UInt8 = 2
     /// The body starts with a trace session ID or, in a response, with trace events.
     package static let traced: UInt8 = 4
+    /// The sender's clock is far from the receiver's, however plausible a delay makes it look.
+    package static let skewed: UInt8 = 8
 
     /// The size of the message, including this header.
     package var messageByteCount: Int
@@ -62,7 +64,7 @@ package struct MessageHeader: Equatable, Sendable {
         self.clock = Int64(bigEndian: bytes.loadUnaligned(fromByteOffset: 24, as: Int64.self))
         self.timeoutMilliseconds = UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: 32, as: UInt32.self))
         // Reject undefined flags, and the failure flag on a request.
-        let kind: UInt8 = flags & ~MessageHeader.traced
+        let kind: UInt8 = flags & ~(MessageHeader.traced | MessageHeader.skewed)
         guard kind == 0 || kind == MessageHeader.response || kind == 3 else { return nil }
     }
 
