@@ -84,7 +84,7 @@ package final class SchemaChanges: SchemaStatements {
         do {
             // A no-op must be confirmed against the newest schema, not just this node's.
             committed = try await log.change(
-                by: deadline, confirmsError: true, isJoinable: SchemaChanges.isJoinable(statement), change)
+                by: deadline, confirmsError: true, sharing: SchemaChanges.sharing(of: statement, guardrails), change)
         } catch let failure as MetadataFailure {
             if case .tooLarge = failure {
                 throw CQLError.invalid(message: "The schema could not be changed: \(failure)")
@@ -113,12 +113,13 @@ package final class SchemaChanges: SchemaStatements {
         return QueryResult(.schemaChange(event), warnings: warnings)
     }
 
-    /// Whether a statement may share an epoch with others. A table with an explicit ID records its own epoch.
-    private static func isJoinable(_ statement: Statement) -> Bool {
+    /// With which others a statement may share an epoch. A table with an explicit ID records its own epoch.
+    private static func sharing(of statement: Statement, _ guardrails: RetriedGuardrails) -> EpochSharing? {
         switch statement {
-        case .createKeyspace, .createType: true
-        case .createTable(let table): !table.properties.contains { $0.name == "id" }
-        default: false
+        case .createKeyspace, .createType: .local
+        case .createTable(let table) where !table.properties.contains { $0.name == "id" }:
+            guardrails.countsTables ? .local : .cluster
+        default: nil
         }
     }
 

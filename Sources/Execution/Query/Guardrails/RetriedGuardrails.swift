@@ -12,6 +12,9 @@ package final class RetriedGuardrails: Sendable {
 
     var lastCheck: GuardrailCheck { last.withLock { $0 } }
 
+    /// Whether the tables that other statements create can make it fail.
+    package var countsTables: Bool { lastCheck.settings.failThresholds[.tables] != nil }
+
     /// Runs one attempt with a fresh check, which replaces the last one even if the attempt fails.
     package func attempt<Value>(_ body: (inout GuardrailCheck) throws(CQLError) -> Value) throws(CQLError) -> Value {
         var check: GuardrailCheck = GuardrailCheck(lastCheck.settings)

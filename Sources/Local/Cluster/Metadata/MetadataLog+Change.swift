@@ -48,15 +48,15 @@ extension MetadataLog {
 
     /// Proposes the change of a statement, which took its deadline on arrival. A no-op is confirmed.
     ///
-    /// - Parameter isJoinable: whether it may share its epoch with other such changes. `body` then gets their result.
+    /// - Parameter sharing: nil if it needs an epoch of its own.
     package func change(
-        by deadline: Deadline, confirmsError: Bool = false, isJoinable: Bool = false,
+        by deadline: Deadline, confirmsError: Bool = false, sharing: EpochSharing? = nil,
         _ body: @escaping @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> ClusterMetadata {
         let options = ChangeOptions(
             timeout: deadline.remaining(host.time), requestDeadline: deadline, confirmsNoChange: true,
             confirmsError: confirmsError, earlierAttemptCount: attemptCount,
-            joinable: isJoinable ? JoinableChange(by: deadline, body) : nil)
+            joinable: sharing.map { JoinableChange(by: deadline, $0, body) })
         return try await change(options, body)
     }
 
@@ -74,7 +74,7 @@ extension MetadataLog {
             throw failure(lastOutcome, isUncertain: false)
         }
         if result == nil {
-            var batch = ChangeBatch(by: options.joinable?.deadline)
+            var batch = ChangeBatch(options.joinable)
             do { result = .success(try await propose(options, &batch, body)) } catch { result = .failure(error) }
             batch.finish(result, decided: recentEdits)
             await turns.end()
@@ -94,18 +94,16 @@ extension MetadataLog {
         var proposedEditIDs: Set<UUID> = []
         var round: UInt64 = 1
         var backoff = Backoff(from: settings.initialBackoff, to: settings.maximumBackoff, jitter: host.entropy)
-        var hasTurn: Bool = await turns.wasContended ? await takeTurn(afterCollision: false, until: deadline) : false
-        // The epochs for which a voter may have accepted an edit of this change.
-        var openEpochs: Set<UInt64> = []
+        var standing: Standing = await turns.wasContended ? .expectsCompetitors : .alone
         defer {
-            batch.isUncertain = !openEpochs.allSatisfy(knowsDecision)
-            if options.isRequested, let epoch = openEpochs.max() { settleInBackground(epoch) }
+            batch.isUncertain = !batch.openEpochs.allSatisfy(knowsDecision)
+            if options.isRequested, let epoch = batch.openEpochs.max() { settleInBackground(epoch) }
         }
         while true {
             guard !isStopped else { throw MetadataFailure.stopped }
             guard let before = metadata else { throw MetadataFailure.notStarted }
             // Another proposer may have completed a failed attempt in the meantime.
-            if recentEdits.contains(where: { proposedEditIDs.contains($0.id) }) {
+            if batch.isAmong(recentEdits, proposedEditIDs) {
                 latecomers = nil
                 return await delivered(before)
             }
@@ -113,7 +111,9 @@ extension MetadataLog {
             var bodyError: (any Error)?
             do { edit = try await self.edit(before, &batch, body) } catch {
                 // This very change may have caused the error, because a snapshot does not show its edits.
-                guard openEpochs.allSatisfy(knowsDecision) else { throw MetadataFailure.contended(isUncertain: true) }
+                guard batch.openEpochs.allSatisfy(knowsDecision) else {
+                    throw MetadataFailure.contended(isUncertain: true)
+                }
                 guard options.confirmsError, options.confirmsNoChange, before.voters != [identity.id] else {
                     throw error
                 }
@@ -127,8 +127,9 @@ extension MetadataLog {
                 continue
             }
             if let edit { proposedEditIDs.insert(edit.id) }
+            if await giveWay(with: edit, &batch, &standing, until: deadline) { continue }
             let (outcome, mayBeCompleted) = try await decide(edit, from: before, round, options)
-            if mayBeCompleted, edit != nil { openEpochs.insert(before.epoch + 1) }
+            if mayBeCompleted, edit != nil { batch.openEpochs.insert(before.epoch + 1) }
             // Voters keep the promises of failed attempts, even this node's own, so the next ballot must be higher.
             round &+= 1
             await endTurn(after: outcome, own: proposedEditIDs, before.clusterID)
@@ -139,11 +140,10 @@ extension MetadataLog {
                 return await delivered(before)
             }
             if case .preempted(let ballot) = outcome { round = max(round, ballot.round &+ 1) }
-            if recentEdits.contains(where: { proposedEditIDs.contains($0.id) }) { continue }
-            if deadline.hasPassed(host.time) {
-                throw failure(outcome, isUncertain: !openEpochs.allSatisfy(knowsDecision))
-            }
-            try await prepareRetry(after: outcome, &hasTurn, &backoff, until: deadline)
+            if batch.isAmong(recentEdits, proposedEditIDs) { continue }
+            let isUncertain: Bool = batch.draft != nil || !batch.openEpochs.allSatisfy(knowsDecision)
+            if deadline.hasPassed(host.time) { throw failure(outcome, isUncertain: isUncertain) }
+            if standing.needsBackoff(after: outcome) { try await backoff.sleep(host.time) }
         }
     }
 
@@ -158,24 +158,33 @@ extension MetadataLog {
         return metadata
     }
 
-    private func prepareRetry(
-        after outcome: EpochProposal.Outcome, _ hasTurn: inout Bool, _ backoff: inout Backoff, until deadline: Deadline
-    ) async throws {
-        if !hasTurn, outcome.showsCompetitor {
-            hasTurn = await takeTurn(afterCollision: true, until: deadline)
-            if hasTurn { return }
+    /// Forwards the edit or waits for a turn, if other nodes compete. Returns whether the metadata may have changed meanwhile.
+    private func giveWay(
+        with edit: MetadataEdit?, _ batch: inout ChangeBatch, _ standing: inout Standing, until deadline: Deadline
+    )
+        async -> Bool
+    {
+        guard standing == .expectsCompetitors || standing == .hasCollided, let before = metadata else { return false }
+        let voters: [NodeID] = before.voters.filter { liveness?.isAlive($0) != false || !silentMembers.contains($0) }
+        let hasCollided: Bool = exchange(&standing, with: .alone) == .hasCollided
+        if let edit, batch.takeForwarding(), edit.epoch == before.epoch + 1, edit.onlyCreatesTables(in: before),
+            let sent = await turns.forward(
+                edit, of: before.clusterID, to: voters.prefix { $0 != identity.id }, suspects: silentMembers,
+                afterCollision: hasCollided,
+                until: deadline)
+        {
+            (batch.draft, standing) = (sent.draft, .expectsCompetitors)
+            batch.openEpochs.insert(edit.epoch)
+            guard let (voter, decided) = sent.decided else { return true }
+            silentMembers.remove(voter)
+            if decided > epoch { _ = await catchUp(from: voter) }
+            return true
         }
-        // If another node's change was chosen, retry without backoff.
-        if case .chosen = outcome { return }
-        try await backoff.sleep(host.time)
-    }
-
-    private func takeTurn(afterCollision: Bool, until deadline: Deadline) async -> Bool {
-        let voters: [NodeID] =
-            metadata?.voters.filter { liveness?.isAlive($0) != false || !silentMembers.contains($0) } ?? []
-        guard let turn = await turns.take(at: voters, afterCollision: afterCollision, until: deadline) else {
-            return false
+        guard let turn = await turns.take(at: voters, afterCollision: hasCollided, until: deadline) else {
+            if hasCollided { standing = .hasNoUsher }
+            return true
         }
+        standing = .hasTurn
         let last: MetadataEdit? = turn.last?.clusterID == metadata?.clusterID ? turn.last?.edit : nil
         if last?.epoch ?? .max > epoch + 1 { _ = await catchUp(from: turn.usher) }
         // If it cannot be stored, the vote finds it again and reports that.
@@ -266,6 +275,8 @@ extension MetadataLog {
     ) async throws -> MetadataEdit? {
         let desired: ClusterMetadata?
         do { desired = try body(before) } catch {
+            // The author of a draft confirms the outcome by itself.
+            if batch.isOfDrafts { throw error }
             // The change may be valid against newer metadata that has not arrived yet.
             await confirmNewest(before)
             if metadata?.epoch != before.epoch { return nil }
@@ -420,11 +431,20 @@ extension MetadataLog {
     }
 }
 
-extension EpochProposal.Outcome {
-    fileprivate var showsCompetitor: Bool {
-        switch self {
-        case .chosen, .preempted, .behind: true
-        case .undecided, .noMajority: false
+/// What a change knows of the other nodes that propose.
+private enum Standing {
+    case alone, expectsCompetitors, hasCollided, hasTurn
+    /// No voter has granted a turn, as in a cluster with an earlier release.
+    case hasNoUsher
+
+    /// Takes note of a failed attempt. The next one starts at once if it will have a turn, or another node's change was chosen.
+    mutating func needsBackoff(after outcome: EpochProposal.Outcome) -> Bool {
+        let wasAlone: Bool = self == .alone
+        switch outcome {
+        case .undecided, .noMajority: return true
+        case .chosen, .preempted, .behind: if self != .hasTurn { self = .hasCollided }
         }
+        if case .chosen = outcome { return false }
+        return !wasAlone
     }
 }

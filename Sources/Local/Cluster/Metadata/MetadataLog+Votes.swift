@@ -1,3 +1,4 @@
+import Environment
 import Primitives
 
 extension MetadataLog {
@@ -6,7 +7,10 @@ extension MetadataLog {
             messenger.handle(verb) { message in try await self.vote(message) }
         }
         messenger.handle(.metadataCommit) { message in try await self.commit(message) }
-        messenger.handle(.metadataTurn) { [turns] message in await turns.respond(to: message) }
+        messenger.handle(.metadataTurn) { [turns, host] message in
+            message.body.first == TableDraft.requestKind
+                ? try await TableDraft.serve(message, self, host.time) : await turns.respond(to: message)
+        }
         messenger.handle(.metadataFetch) { message in try await self.fetch(message) }
     }
 

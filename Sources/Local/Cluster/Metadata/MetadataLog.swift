@@ -19,6 +19,7 @@ package actor MetadataLog {
     let settings: Settings
     let store: MetadataStore
     package nonisolated let additive: AdditiveEdits = AdditiveEdits()
+    nonisolated let creations = CreationRun()
     private nonisolated let published: Mutex<ClusterMetadata?> = Mutex(nil)
     /// While a background fetch is in progress, the time before which no other one starts. Otherwise 0.
     private nonisolated let nextFetchNanoseconds = Atomic<UInt64>(0)
@@ -178,6 +179,7 @@ package actor MetadataLog {
         }
         savedEditCount += 1
         author.sizeLimit.note(decided: edit)
+        creations.note(edit, after: before)
         recentEdits.append(edit)
         recentByteCount += edit.byteCount
         trimRecent()

@@ -1,7 +1,8 @@
 import Environment
 import Primitives
 
-/// Lets nodes that compete for the metadata propose one after another. They queue at the first voter that responds.
+/// Orders the nodes that compete for the metadata at the first voter that responds. They forward new tables to it (`TableDraft`).
+/// For other changes, whose checks need the newest metadata, they queue there and propose one after another.
 ///
 /// A turn only avoids wasted rounds. Paxos alone decides, so a lost turn or two at once do no harm. The edit that a turn has
 /// decided travels with the next turn, because its announcement waits for the proposer's disk.
@@ -70,6 +71,44 @@ actor ProposalTurns {
             end()
         }
         return nil
+    }
+
+    /// Sends an edit to the first of `voters` that takes it. Returns nil if it was sent to none.
+    ///
+    /// - Parameter suspects: the nodes that have not answered their last request. They get less time.
+    func forward(
+        _ edit: MetadataEdit, of cluster: UUID, to voters: ArraySlice<NodeID>, suspects: Set<NodeID>,
+        afterCollision: Bool,
+        until deadline: Deadline
+    )
+        async -> (draft: TableDraft, decided: (voter: NodeID, epoch: UInt64)?)?
+    {
+        guard messenger.formats >= .proposalTurns, edit.byteCount <= ProposalTurns.commitByteLimit else { return nil }
+        if afterCollision { contendedUntil = Deadline(ProposalTurns.contentionMemory, host.time) }
+        var sent: TableDraft?
+        for voter in voters where silentUntil[voter]?.hasPassed(host.time) ?? true {
+            // Half of the remaining time is kept for a proposal of this node.
+            let timeout: Duration = min(
+                suspects.contains(voter) ? ProposalTurns.pollTime * 1.5 : TableDraft.lifetime * 2,
+                deadline.remaining(host.time) / 2)
+            guard timeout > ProposalTurns.pollTime else { break }
+            let expiry: Int64 = host.time.wallMicroseconds &+ Int64(timeout / 2 / .microseconds(1))
+            let draft = TableDraft(clusterID: cluster, edit: edit, expiryMicroseconds: expiry)
+            sent = draft
+            do throws(MessageFailure) {
+                let response: [UInt8] = try await messenger.request(
+                    .metadataTurn, draft.request, to: voter, timeout: timeout)
+                var reader = ByteReader(response.span.bytes)
+                let epoch: UInt64 = (try? reader.readUInt64()) ?? 0
+                if epoch > edit.epoch { contendedUntil = Deadline(ProposalTurns.contentionMemory, host.time) }
+                return (draft, (voter, epoch))
+            } catch {
+                // A voter that cannot propose still grants turns.
+                if case .refused = error { continue }
+                silentUntil[voter] = Deadline(ProposalTurns.silenceMemory, host.time)
+            }
+        }
+        return sent.map { ($0, nil) }
     }
 
     private func ask(_ voter: NodeID, until deadline: Deadline) async -> (Answer, commit: [UInt8])? {
