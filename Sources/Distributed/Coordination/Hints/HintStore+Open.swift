@@ -29,7 +29,7 @@ extension HintStore {
         }
         await compareWithInventory()
         // A second crash may come before the marks of the first are saved.
-        if case .crash(let tables)? = loss { tables.forEach(coordinated.note) }
+        if case .crash(let tables)? = loss { for table in tables { coordinated.note(table) } }
         hasEarlierFiles = loss == .unknown || !unopened.isEmpty || sortedReplicaFiles.contains { !$0.files.isEmpty }
     }
 
@@ -60,9 +60,11 @@ extension HintStore {
         await inventoryGate.enter()
         defer { inventoryGate.leave() }
         guard !isInventoryClosed else { return }
-        (isInventoryClosed, isInventoryDue) = (isClosed, false)
+        (isInventoryClosed, isInventoryDue, isListingQueued) = (isClosed, false, false)
         var inventory = HintInventory(isClosed: isClosed)
-        if !isClosed, !hasEarlierFiles, counters.lost == 0 { inventory.tables = coordinated.all }
+        let tables: Set<UUID> = coordinated.all
+        defer { coordinated.endListing(of: tables) }
+        if !isClosed, !hasEarlierFiles, counters.lost == 0 { inventory.tables = tables }
         if isClosed {
             for file in sortedReplicaFiles.flatMap(\.files) { inventory.byteCounts[file.name] = file.byteCount }
         }
@@ -75,9 +77,11 @@ extension HintStore {
         }
     }
 
-    /// Stores the inventory after a table was added, unless that is already due. On loop 0.
-    func listTables() async {
-        if hasMarkerFile, !exchange(&isInventoryDue, with: true) { await storeInventory(isClosed: false) }
+    /// Stores the inventory after a table was added, unless a store is already waiting. On loop 0.
+    func list(_ table: UUID) async {
+        guard hasMarkerFile, options.inventoryDirectory != nil else { return coordinated.endListing(of: [table]) }
+        _ = loops[0].schedule(after: HintStore.listingTimeout) { [coordinated] in coordinated.endListing(of: [table]) }
+        if !exchange(&isListingQueued, with: true) { await storeInventory(isClosed: false) }
     }
 
     /// Records a clean shutdown, unless the next start has to learn from the marker file that writes were missed.
@@ -96,6 +100,8 @@ extension HintStore {
         if isInventoryDue, hasMarkerFile { await storeInventory(isClosed: false) }
     }
 
+    /// How long writes wait for the inventory, so that a disk which begins to hang fails none.
+    private static let listingTimeout: Duration = .milliseconds(250)
     private static let unwrittenName = "unwritten"
     var unwrittenPath: String { "\(options.directory)/\(HintStore.unwrittenName)" }
 

@@ -56,7 +56,7 @@ package final class HintStore: @unchecked Sendable {
     let entropy: any Entropy
     private let time: any TimeSource
     private let background: any Background
-    private let loops: [any Loop]
+    let loops: [any Loop]
     let report: @Sendable (HintProblem) -> Void
 
     // Used on all loops.
@@ -95,7 +95,7 @@ package final class HintStore: @unchecked Sendable {
     /// Whether hints from before this start, whose tables are unknown, may be pending or were lost.
     var hasEarlierFiles: Bool = false
     let inventoryGate = SerialGate()
-    var isInventoryDue: Bool = false
+    var (isInventoryDue, isListingQueued): (Bool, Bool) = (false, false)
     var isInventoryClosed: Bool = false
     private let tasks: TaskSet
     /// Makes the marks of missed writes durable, on loop 0. Until it succeeds, the inventory stands in for them.
@@ -136,8 +136,8 @@ package final class HintStore: @unchecked Sendable {
         store.tasks.periodically("forget quiet tables", every: options.quietPeriod) { [weak store] in
             await store?.forgetQuietTables()
         }
-        store.coordinated.onAdded { [weak store] in
-            host.background.run("list coordinated tables", on: host.loops[0]) { [store] in await store?.listTables() }
+        store.coordinated.onAdded { [weak store] table in
+            host.background.run("list a table", on: host.loops[0]) { [store] in await store?.list(table) }
         }
         return store
     }
@@ -183,7 +183,7 @@ package final class HintStore: @unchecked Sendable {
     }
 
     /// Records a write to a range of which this node is no replica. Must be called on the loop with index `loop`.
-    func noteForeignWrite(_ mutation: RawSpan, on loop: Int) { buffers[loop].coordinated.note(mutation) }
+    func noteForeignWrite(_ mutation: RawSpan, on loop: Int) -> Bool { buffers[loop].coordinated.note(mutation) }
 
     private func enqueue(
         _ id: NodeID, _ created: Int64, _ grace: UInt32, _ mutation: RawSpan, _ loop: Int, _ isInherited: Bool

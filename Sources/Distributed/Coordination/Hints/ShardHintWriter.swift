@@ -70,7 +70,14 @@ final class ShardHintWriter: HintSink {
         }
     }
 
-    func noteForeignWrite(_ mutation: RawSpan) { store.noteForeignWrite(mutation, on: replica.store.loop.index) }
+    func noteForeignWrite(_ mutation: RawSpan) -> Bool {
+        store.noteForeignWrite(mutation, on: replica.store.loop.index)
+    }
+
+    func whenListed(_ mutation: RawSpan, _ listed: @escaping @Sendable () -> Void) {
+        guard let table = UUID(mutation) else { return listed() }
+        store.coordinated.whenListed(table) { [loop = replica.store.loop] in loop.execute(listed) }
+    }
 
     func missedHere(_ mutation: RawSpan) {
         replica.views?.noteMissed(mutation)

@@ -27,6 +27,9 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private var change: PendingChange?
     /// Whether a replica knows of a newer placement.
     private var isStale = false
+    /// Whether a success waits for the hint inventory or for all replicas, like that of an `UnlistedWrite`.
+    private var isUnlisted: Bool = false
+    private var isLevelMet: Bool = false
     /// Whether the caller will commit again if this attempt fails on a stale placement.
     var mayBeRetried: Bool = false
     /// Whether this attempt failed on a stale placement and will be retried. The next attempt then stores the hints,
@@ -53,7 +56,13 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         messages = view.messages
         view.messages.renewClock()
         let mutation: [UInt8] = message.decision.mutation
-        if plan.localPosition < 0 { hints.noteForeignWrite(mutation.span.bytes) }
+        if plan.localPosition < 0, hints.noteForeignWrite(mutation.span.bytes), view.localHealth == .healthy {
+            isUnlisted = true
+            hints.whenListed(mutation.span.bytes) { [self] in
+                isUnlisted = false
+                settle(.undecided)
+            }
+        }
         if let changes = replica.shard.changes, changes.log(of: message.table) != nil {
             change = changes.stamper.resume(mutation)
         }
@@ -151,7 +160,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private func settle(_ change: WriteQuorum.Outcome) {
         switch change {
         case .undecided: break
-        case .succeeded: finish(nil)
+        case .succeeded: isLevelMet = true
         case .failed where failures.areAllUnresponsive || isStale: failAsTimedOut()
         case .failed:
             finish(
@@ -159,6 +168,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
                     .simple, level, received: quorum.rule.received(quorum.confirmed), required: quorum.rule.needed,
                     failures: failures))
         }
+        if isLevelMet, !isUnlisted || quorum.confirmed == plan.allPositions { finish(nil) }
         if quorum.isOver, quorum.isDecided { close() }
     }
 

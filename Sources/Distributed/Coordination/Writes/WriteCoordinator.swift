@@ -21,12 +21,19 @@ public protocol HintSink: AnyObject {
     /// Like `keep`, for a hint that must expire before its table's grace period.
     func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32)
     /// Records the start of a write of which this node is no replica, because a crash would lose its hints.
-    func noteForeignWrite(_ mutation: RawSpan)
+    ///
+    /// - Returns: whether its table is still being listed on disk, so that the next start would not know of that loss.
+    func noteForeignWrite(_ mutation: RawSpan) -> Bool
+    /// Calls `listed` on the loop once the table of such a write is listed, or that has taken too long.
+    func whenListed(_ mutation: RawSpan, _ listed: @escaping @Sendable () -> Void)
 }
 
 extension HintSink {
     /// By default, does nothing.
-    public func noteForeignWrite(_ mutation: RawSpan) {}
+    public func noteForeignWrite(_ mutation: RawSpan) -> Bool { false }
+
+    /// By default, does not wait.
+    public func whenListed(_ mutation: RawSpan, _ listed: @escaping @Sendable () -> Void) { listed() }
 
     /// By default, stores an ordinary hint.
     public func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
@@ -54,6 +61,7 @@ public final class WriteCoordinator: @unchecked Sendable {
     private var operations = RequestPool<WriteOperation>()
     let localGate: WriteGate
     let globalGate: WriteGate
+    let strictGate: WriteGate
     var backlog: WriteBacklog
     private var isSweeping = false
     private var sweepCount = 0
@@ -73,6 +81,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         self.hints = hints
         self.localGate = WriteGate(replica.store.loop, replica.host.time)
         self.globalGate = WriteGate(replica.store.loop, replica.host.time)
+        self.strictGate = WriteGate(replica.store.loop, replica.host.time)
         self.backlog = WriteBacklog(limitPerPeer: internalLimit(replica.store.waitingWriteByteLimit, small: 2_048))
     }
 
@@ -225,7 +234,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         let deadline: UInt64 = start &+ UInt64(timeoutMilliseconds) &* 1_000_000
         operation.begin(plan, rule, level, kind, start: start, deadline: deadline, observer, tag: tag, trace)
         operation.mutation.write(mutation)
-        if plan.localPosition < 0 { hints.noteForeignWrite(mutation) }
+        if plan.localPosition < 0, hints.noteForeignWrite(mutation) { operation.awaitListing(of: mutation, by: hints) }
         operation.ticket = WriteTicket(
             ticket.origin, schemaEpoch: ticket.schemaEpoch ?? replica.admission.schemaEpoch,
             placementEpoch: plan.placement == 0 ? nil : plan.placement,
@@ -413,7 +422,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         isSweeping = true
         _ = replica.store.loop.schedule(after: WriteCoordinator.sweepInterval) { [self] in
             let now: UInt64 = self.replica.host.time.monotonicNanoseconds
-            for gate in [localGate, globalGate] { gate.window.tick() }
+            for gate in [localGate, globalGate, strictGate] { gate.window.tick() }
             for operation in operations.inUse { operation.noteTime(now) }
             // Finished operations leave the pool's list, so iterate over a copy of the overdue ones.
             let overdue: [WriteOperation] = self.operations.inUse.filter {
@@ -427,7 +436,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             isSweeping = false
             self.sweepCount &+= 1
             if self.sweepCount % WriteCoordinator.sweepsPerTrim == 0 { self.operations.trim() }
-            let isLimited: Bool = localGate.window.isLimited || globalGate.window.isLimited
+            let isLimited: Bool = [localGate, globalGate, strictGate].contains(where: \.window.isLimited)
             if operations.usedCount > 0 || operations.isLarge || isLimited { startSweep() }
         }
     }

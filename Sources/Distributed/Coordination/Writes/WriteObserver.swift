@@ -13,3 +13,26 @@ extension WriteObserver {
 final class UnobservedWrite: WriteObserver {
     func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {}
 }
+
+/// Reports a success only once a crash of the coordinator cannot hide a missed write from repair: when all replicas have the
+/// write, or its table is in the hint inventory (docs/decisions/convergence.md).
+///
+/// Confined to its loop; `Sendable` is unchecked for that reason.
+final class UnlistedWrite: WriteObserver, @unchecked Sendable {
+    private let observer: any WriteObserver
+    private var heldTag: UInt64?
+    private var isReleased: Bool = false
+
+    init(_ observer: any WriteObserver) { self.observer = observer }
+
+    func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
+        if isReleased || failure != nil { observer.coordinatedWriteEnded(tag, failure) } else { heldTag = tag }
+    }
+
+    func holds(byteCount: Int) { observer.holds(byteCount: byteCount) }
+
+    func release() {
+        isReleased = true
+        if let tag = heldTag.take() { observer.coordinatedWriteEnded(tag, nil) }
+    }
+}

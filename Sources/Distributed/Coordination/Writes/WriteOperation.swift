@@ -32,6 +32,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     var waitsForViews = false
     /// Nil once the client has its response.
     private(set) var observer: (any WriteObserver)?
+    private var unlisted: UnlistedWrite?
     private var tag: UInt64 = 0
     private var failures: [NodeID: ReplicaFailure] = [:]
     /// The positions of the replicas that get the write through a relay in their datacenter.
@@ -88,6 +89,15 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     func leaveWindow() {
         isInWindow = false
         coordinator.gate(for: level).window.begin(byteCount: -mutation.count)
+    }
+
+    /// Holds back the success of a write whose table the hint inventory lacks. A slow disk of this node is not waited for.
+    @inline(never)
+    func awaitListing(of mutation: RawSpan, by hints: any HintSink) {
+        guard let observer, coordinator.view.localHealth == .healthy else { return }
+        let write = UnlistedWrite(observer)
+        (self.observer, unlisted) = (write, write)
+        hints.whenListed(mutation) { write.release() }
     }
 
     /// Records which replicas get the write through a relay.
@@ -333,6 +343,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         updateAccounts(coordinator)
         guard quorum.isOver else { return }
         if change != nil { coordinator.endChange(of: self) }
+        if unlisted != nil, let write = unlisted.take(), quorum.confirmed == plan?.allPositions { write.release() }
         isActive = false
         plan = nil
         if observer != nil { observer.take()?.holds(byteCount: 0 &- mutation.count) }

@@ -57,22 +57,25 @@ import Testing
             let value = String(repeating: "x", count: runsLongTests ? 1_000 : 1)
             try await cluster.insert((0..<200_000).map { (1, $0) }, value)
             try await cluster.whileDown(2) { try await cluster.insert([(1, 77_777)], "new") }
-            let before = try await cluster.bulkTraffic()
+            let before = try await cluster.traffic()
             #expect(try await cluster.repair()["rows_streamed"] == .integer(1))
-            #expect(try await cluster.bulkTraffic().bytes - before.bytes <= 1_000_000)
+            #expect(try await cluster.traffic().bytes - before.bytes <= 1_000_000)
         }
     }
 
     @Test func emptyTablesAreComparedTogether() throws {
         try started().run { cluster in
-            var counts: [Int] = []
+            var (counts, historyCounts): ([Int], [Int]) = ([], [])
             for added in [0, 299] {
                 for number in 0..<added { try await cluster.execute("CREATE TABLE k.t\(number) (id int PRIMARY KEY)") }
-                let before = try await cluster.bulkTraffic()
+                let (before, writes) = (try await cluster.traffic(), try await cluster.traffic(.data))
                 #expect(try await cluster.repair()["ranges"].integerValue > added)
-                counts.append(try await cluster.bulkTraffic().messages - before.messages)
+                historyCounts.append(try await cluster.traffic(.data).messages - writes.messages)
+                counts.append(try await cluster.traffic().messages - before.messages)
             }
             #expect(counts[1] <= 3 * counts[0], "\(counts)")
+            // `repair_history` has a partition for each table, which costs a write to two peers and their answers.
+            #expect(historyCounts[1] - historyCounts[0] <= 4 * 299 + 20, "\(historyCounts)")
         }
     }
 
@@ -93,12 +96,12 @@ import Testing
         }
     }
 
-    /// Opening the session and the files takes about 30 round trips, so the stream must last well over ten seconds.
+    /// Opening the session and the files takes about 25 round trips, so the budget holds from about 400 MB.
     @Test(.enabled(if: runsLongTests)) func aStreamFillsALongLink() throws {
         let settings = [
             "hinted_handoff_enabled": "false", "internode_compression": "none", "stream_throughput_outbound": "0MiB/s",
         ]
-        let (count, value) = (7_000, String(repeating: "x", count: 100_000))
+        let (count, value) = (5_000, String(repeating: "x", count: 100_000))
         try started(3, settings).run { cluster in
             try await cluster.execute("ALTER TABLE k.t WITH compression = {'enabled': false}")
             try await cluster.whileDown(2) { try await cluster.insert((0..<count).map { ($0, 0) }, value) }
@@ -106,12 +109,12 @@ import Testing
             cluster.nodes[1].kill()
             try await cluster.waitUntilSeenDown([1])
             cluster.setLinks(roundTrip: Self.roundTrip, bytesPerSecond: 50_000_000)
-            let before = try await cluster.bulkTraffic()
+            let before = try await cluster.traffic()
             let taken = try await cluster.duration {
                 let report = try await cluster.admin(2).operate("/ring/rebuild", [.init("keyspace", "k")]) { _ in }
                 #expect(report.state == .done)
             }
-            #expect(try await cluster.bulkTraffic().bytes - before.bytes >= count * value.count)
+            #expect(try await cluster.traffic().bytes - before.bytes >= count * value.count)
             #expect(taken / .seconds(Double(count * value.count) / 50_000_000) <= 1.25)
         }
     }
@@ -131,6 +134,33 @@ import Testing
             // The tables are `quiet` and `t`, and the node replicates about half of the ring.
             #expect((0.3...0.7).contains(marked[0]))
             #expect(hasCoordinated ? marked[1] > 0.99 : marked[1] == marked[0])
+        }
+    }
+
+    @Test(arguments: ["", " IF NOT EXISTS"]) func aCrashRightAfterTheFirstWriteMarksItsTable(condition: String) throws {
+        let shape = ClusterShape(twoDatacentersOf: 6, replicationFactor: 3, rackCount: 3)
+        let cluster = try SimulatedCluster(
+            seed: 1, shape: shape, shardCount: 1, settings: ["continuous_repair": "false"])
+        try cluster.start()
+        try cluster.run { cluster in
+            try await cluster.execute(
+                "CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 3}")
+            try await cluster.execute(WriteFixture.table)
+            cluster.nodes[0].kill()
+            try await cluster.letTimePass(.seconds(30))
+            let disk = cluster.nodes[5].machine.disk
+            disk.faults.latency = SimulatedLatency(minimum: .milliseconds(10), maximum: .milliseconds(10))
+            try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (1, 0, 'v')" + condition, at: 5)
+            cluster.nodes[5].crash()
+            disk.faults = DiskFaults()
+            try await cluster.nodes[5].restart()
+            let marked = try await cluster.nodes[5].perform { node in
+                let repair = node.services.repair
+                return repair.tables().filter { $0.keyspace == "k" }.map {
+                    TokenRanges(repair.missed.tokens(of: $0.id)).share
+                }
+            }
+            #expect(marked.count == 1 && marked[0] > 0.99)
         }
     }
 
@@ -359,12 +389,12 @@ extension SimulatedCluster {
         return .nanoseconds(nodes[0].machine.host.time.monotonicNanoseconds - start)
     }
 
-    fileprivate func bulkTraffic() async throws -> (messages: Int, bytes: Int) {
+    fileprivate func traffic(_ lane: Lane = .bulk) async throws -> (messages: Int, bytes: Int) {
         var total = (messages: 0, bytes: 0)
         for node in nodes where node.running != nil {
-            for traffic in try await node.perform({ await $0.services.messages.service.traffic() })
-            where traffic.lane == .bulk {
-                total = (total.messages + Int(traffic.counts.sentMessages), total.bytes + Int(traffic.counts.sentBytes))
+            for link in try await node.perform({ await $0.services.messages.service.traffic() })
+            where link.lane == lane {
+                total = (total.messages + Int(link.counts.sentMessages), total.bytes + Int(link.counts.sentBytes))
             }
         }
         return total
