@@ -31,9 +31,11 @@ struct StreamPeer: Sendable {
         while true {
             try checkCancellation()
             let failure: MessageFailure
-            do throws(MessageFailure) {
-                return try await messenger.request(verb, body, to: node, timeout: settings.requestTimeout)
-            } catch { failure = error }
+            switch await control.unlessCancelled(on: host, { await request(verb, body) }) {
+            case .success(let response)?: return response
+            case .failure(let error)?: failure = error
+            case nil: throw StreamRequestError.failure(.cancelled)
+            }
             switch failure {
             case .refused(_, TransportFailure.noHandler, _) where isOptional: return []
             case .refused(_, StreamRefusal.gone, _): throw StreamRequestError.gone
@@ -57,8 +59,15 @@ struct StreamPeer: Sendable {
         }
     }
 
+    private func request(_ verb: Verb, _ body: [UInt8]) async -> Result<[UInt8], MessageFailure> {
+        do throws(MessageFailure) {
+            return .success(try await messenger.request(verb, body, to: node, timeout: settings.requestTimeout))
+        } catch { return .failure(error) }
+    }
+
     func sleep(_ duration: Duration) async throws {
-        guard await host.time.tick(duration) else { throw StreamRequestError.failure(.cancelled) }
+        guard await control.unlessCancelled(on: host, { await host.time.tick(duration) }) == true, !Task.isCancelled
+        else { throw StreamRequestError.failure(.cancelled) }
     }
 
     func checkCancellation() throws(StreamRequestError) {

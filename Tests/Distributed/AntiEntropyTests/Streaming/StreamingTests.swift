@@ -170,6 +170,24 @@ import Testing
         }
     }
 
+    /// The node applies no further metadata until such a pull has ended.
+    @Test func aCancelledPullDoesNotWaitForItsSource() throws {
+        try StreamWorld(seed: 105).run(shards: [1, 1]) { test in
+            try await StreamingTests.fill(test.nodes[0], 0..<50, &test.generator)
+            let (pull, target) = (test.pull(StreamingTests.whole), test.nodes[1])
+            let time = target.host.time
+            test.watch = { _, _ in
+                target.receiver.cancel(pull.id)
+                _ = await time.tick(.seconds(8))
+            }
+            let deadline = Deadline(.seconds(1), time)
+            let failure = await StreamingTests.failure {
+                try await target.receiver.pull(pull, held: StreamingTests.silent)
+            }
+            #expect(failure == .cancelled && !deadline.hasPassed(time))
+        }
+    }
+
     @Test func cancellingTheTaskCancelsThePull() throws {
         let test = StreamWorld(seed: 103)
         try test.run(shards: [1, 2]) { test in
