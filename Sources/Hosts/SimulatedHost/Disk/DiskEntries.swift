@@ -22,6 +22,16 @@ final class StoredDirectory {
     /// The entry names, in ascending byte order.
     var sortedNames: [String] { sortedByBytes(names.keys) }
 
+    /// Empties all files in this directory and below.
+    func releaseContents() {
+        for entry in Array(exchange(&names, with: [:]).values) + exchange(&durableNames, with: [:]).values {
+            switch entry {
+            case .file(let file): file.replaceContents([])
+            case .directory(let child): child.releaseContents()
+            }
+        }
+    }
+
     /// The number of names that a file has in this directory and below.
     func linkCount(of file: StoredFile) -> Int {
         names.values.reduce(0) { count, entry in

@@ -75,6 +75,15 @@ package final class SimulatedWorld: @unchecked Sendable {
         return machine
     }
 
+    /// Frees the contents of all disks once the simulation is over. Swift cannot destroy a suspended task, so those of the
+    /// processes keep the world itself alive.
+    package func releaseDisks() {
+        for disk in machines.map(\.disk) {
+            disk.root.releaseContents()
+            for handle in disk.openPaths { handle.file.replaceContents([]) }
+        }
+    }
+
     // MARK: Driving
 
     /// Runs the simulation until `body` returns.

@@ -23,6 +23,8 @@ package final class SimulatedCluster: @unchecked Sendable {
     /// The nodes that are part of the cluster, ascending.
     package var present: [Int] { nodes.indices.filter { !absent.contains($0) } }
 
+    deinit { world.releaseDisks() }
+
     /// Marks a node as a member, which should be running from now on.
     func addMember(_ node: Int) {
         absent.remove(node)
