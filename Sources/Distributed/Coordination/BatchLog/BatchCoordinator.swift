@@ -189,6 +189,7 @@ package final class BatchCoordinator: @unchecked Sendable {
             if collector.end != nil { return true }
             collector.untried.updateLags(view.lags)
             guard let next = collector.untried.next else { return true }
+            view.messages.examine(next.id)
             let laggardCount: Int = collector.untried.taken.count {
                 collector.endpoints.contains($0.id) && collector.isAwaited($0.id)
                     && $0.lagNanoseconds >= next.lagNanoseconds &+ PeerCondition.farBehindNanoseconds

@@ -19,6 +19,7 @@ package struct BatchlogEndpoints {
 
     /// The number of batchlog endpoints, if enough nodes are available.
     package static let count = 2
+    private static let spareLimit: Int = 8
     package static let localRack: Int = 0
     package static let ownNode: Int = -1
 
@@ -41,8 +42,17 @@ package struct BatchlogEndpoints {
 
     var taken: ArraySlice<Candidate> { nodes.prefix(takenCount) }
 
+    /// Ranks the nodes again. It keeps only the next few, so that a late batch costs the same in any datacenter.
+    ///
     /// - Parameter lags: returns the present lag of each of some nodes.
     mutating func updateLags(_ lags: ([NodeID]) -> [UInt64]) {
+        var preview: BatchlogEndpoints = self
+        for _ in 0..<BatchlogEndpoints.spareLimit { _ = preview.take() }
+        // All of those may be in one lost rack.
+        let near: [Candidate] = preview.nodes.dropFirst(preview.takenCount).filter {
+            $0.rack <= BatchlogEndpoints.localRack
+        }
+        nodes = Array(preview.taken) + near.prefix(BatchlogEndpoints.count + 1)
         for (index, lag) in lags(nodes.map(\.id)).enumerated() { nodes[index].lagNanoseconds = lag }
     }
 

@@ -32,7 +32,7 @@ extension ReadCoordinator {
             if plan.placement < view.placementEpoch { throw PlacementMoved() }
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
-        let order: [Int] = view.ranking(alive, of: plan).order
+        let order: [Int] = view.ranking(alive, of: plan, for: rule.first).order
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
         let collector = IndexResponseCollector(
             rule, plan, spare: order.filter { !chosen.contains($0) }, isInOrder: request.command.isInOrder)

@@ -69,10 +69,10 @@ extension ReadCoordinator {
         link.end()
     }
 
-    /// Narrows candidates to those that are not far behind, in the local datacenter, and without lag, as long as one remains.
-    private func preferred(_ candidates: UInt64, of plan: ReplicaPlan) -> UInt64 {
-        let ranking: ReplicaRanking = view.ranking(plan.alive(view.liveness), of: plan)
-        return [~ranking.farBehind, plan.readRule(.localOne).members, ranking.healthy].reduce(candidates) {
+    /// Narrows candidates to those that are not avoided, in the local datacenter, and without lag, as long as one remains.
+    private func preferred(_ candidates: UInt64, of plan: ReplicaPlan, _ rule: ConsistencyRequirement) -> UInt64 {
+        let ranking: ReplicaRanking = view.ranking(plan.alive(view.liveness), of: plan, for: rule.first)
+        return [~ranking.avoided, plan.readRule(.localOne).members, ranking.healthy].reduce(candidates) {
             $0 & $1 == 0 ? $0 : $0 & $1
         }
     }
@@ -80,36 +80,41 @@ extension ReadCoordinator {
     /// Returns a small set of live nodes that meets the consistency level in every range, preferring this node. Returns
     /// nil if too few nodes are up.
     func fewestNodes(for plans: [ReplicaPlan], _ level: Consistency) -> [NodeID]? {
-        var unmet: [(plan: ReplicaPlan, rule: ConsistencyRequirement, answered: UInt64)] = []
         var seen: Set<ObjectIdentifier> = []
-        for plan in plans where seen.insert(ObjectIdentifier(plan)).inserted {
-            unmet.append((plan, plan.readRule(level), 0))
+        let plans: [ReplicaPlan] = plans.filter { seen.insert(ObjectIdentifier($0)).inserted }
+        // For each plan, the positions that are chosen and those that it prefers next. For each node, its plans and how many prefer it.
+        var parts = [(chosen: UInt64, preferred: UInt64)](repeating: (0, 0), count: plans.count)
+        var (indexes, counts): ([NodeID: [Int]], [NodeID: Int]) = ([:], [:])
+        func update(_ index: Int) {
+            let (plan, rule): (ReplicaPlan, ConsistencyRequirement) = (plans[index], plans[index].readRule(level))
+            let chosen: UInt64 = parts[index].chosen
+            let short: UInt64 = ([rule.first] + rule.others).reduce(0) { $1.isMet(by: chosen) ? $0 : $0 | $1.members }
+            let left: UInt64 = plan.alive(view.liveness) & short & ~chosen
+            for position in Positions(parts[index].preferred) { counts[plan.set.node(at: position), default: 0] -= 1 }
+            parts[index].preferred = short == 0 ? 0 : preferred(left, of: plan, rule)
+            for position in Positions(parts[index].preferred) { counts[plan.set.node(at: position), default: 0] += 1 }
+        }
+        for (index, plan) in plans.enumerated() {
+            for position in Positions(plan.readRule(level).members) {
+                indexes[plan.set.node(at: position), default: []].append(index)
+            }
+            update(index)
+        }
+        // Break ties by node ID, so that the choice is deterministic.
+        func isBetter(_ left: (key: NodeID, value: Int), _ right: (key: NodeID, value: Int)) -> Bool {
+            if left.value != right.value { return left.value > right.value }
+            return left.key == view.local || (right.key != view.local && left.key < right.key)
         }
         var nodes: [NodeID] = []
-        while !unmet.isEmpty {
-            var planCounts: [NodeID: Int] = [:]
-            for (plan, rule, answered) in unmet {
-                let left: UInt64 = preferred(plan.alive(view.liveness) & rule.members & ~answered, of: plan)
-                for position in 0..<plan.set.count where left & 1 << UInt64(position) != 0 {
-                    planCounts[plan.set.node(at: position), default: 0] += 1
-                }
+        while let (node, count) = counts.min(by: isBetter), count > 0 {
+            nodes.append(node)
+            for index in indexes[node] ?? [] {
+                parts[index].chosen |= plans[index].set.position(of: node).map { 1 << UInt64($0) } ?? 0
+                update(index)
             }
-            // Break ties by node ID, so that the choice is deterministic.
-            func isBetter(_ left: NodeID, _ right: NodeID) -> Bool {
-                let counts: (Int, Int) = (planCounts[left] ?? 0, planCounts[right] ?? 0)
-                if counts.0 != counts.1 { return counts.0 > counts.1 }
-                return left == view.local || (right != view.local && left < right)
-            }
-            guard let chosen = planCounts.keys.min(by: isBetter) else { return nil }
-            nodes.append(chosen)
-            for index in unmet.indices {
-                if let position = unmet[index].plan.set.position(of: chosen) {
-                    unmet[index].answered |= 1 << UInt64(position) & unmet[index].rule.members
-                }
-            }
-            unmet.removeAll { $0.rule.isMet(by: $0.answered) }
+            counts[node] = nil
         }
-        return nodes
+        return zip(plans, parts).allSatisfy { $0.readRule(level).isMet(by: $1.chosen) } ? nodes : nil
     }
 }
 
@@ -135,10 +140,11 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
     /// is far behind.
     func spares() -> (nodes: [NodeID], isForLaggard: Bool) {
         var (spares, isForLaggard): ([NodeID], Bool) = ([], false)
+        let silent: Set<NodeID> = queried.subtracting(answered)
         for (plan, rule) in parts where end == nil && !isMet(plan, rule, by: answered) {
             let alive: UInt64 = plan.alive(view.liveness) & rule.members
             let ranking: ReplicaRanking = view.ranking(alive, of: plan)
-            let awaited: UInt64 = positions(of: queried.subtracting(answered), in: plan)
+            let awaited: UInt64 = positions(of: silent, in: plan)
             for position in Positions(alive & ~positions(of: queried, in: plan)) {
                 if ranking.isFarBehind(awaited, spare: position) { isForLaggard = true }
                 if !spares.contains(plan.set.node(at: position)) { spares.append(plan.set.node(at: position)) }
@@ -184,7 +190,8 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
         var (expected, added): (Set<NodeID>, [NodeID]) = (queried.subtracting(failedNodes), [])
         for (plan, rule) in parts where isReplaceable && !isMet(plan, rule, by: expected) {
             let unasked: UInt64 =
-                plan.alive(view.liveness) & rule.members & ~positions(of: queried.union(added), in: plan)
+                plan.alive(view.liveness) & rule.members
+                & ~(positions(of: queried, in: plan) | positions(of: expected, in: plan))
             for position in view.ranking(unasked, of: plan).order where !isMet(plan, rule, by: expected) {
                 expected.insert(plan.set.node(at: position))
                 added.append(plan.set.node(at: position))

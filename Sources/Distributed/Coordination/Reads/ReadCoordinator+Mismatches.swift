@@ -207,6 +207,8 @@ extension ReadCoordinator {
             .readRepair, for: collector, tag: UInt64(position), timeoutMilliseconds: round.timeoutMilliseconds,
             placement: round.plan.placement, trace: round.trace)
         guard outcome == .ready else { return collector.refuse(position) }
+        // With views, the replica waits for third nodes.
+        if node.shards[loop.index].store.table(round.request.table)?.writeStages.isEmpty != true { link.leaveUntimed() }
         repair.write(to: &link.output)
         link.end()
     }

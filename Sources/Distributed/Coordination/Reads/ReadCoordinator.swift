@@ -147,7 +147,7 @@ package final class ReadCoordinator: @unchecked Sendable {
             if plan.placement < view.placementEpoch { throw StalePlan(failure: failure) }
             throw failure
         }
-        let order: [Int] = view.ranking(alive, of: plan).order
+        let order: [Int] = view.ranking(alive, of: plan, for: rule.first).order
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
         let collector = PageResponseCollector(rule, plan, needsData: true)
         collector.spare = order.filter { !chosen.contains($0) }

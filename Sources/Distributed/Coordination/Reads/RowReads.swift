@@ -251,16 +251,22 @@ public final class RowReads: @unchecked Sendable {
     @inline(__always)
     private func bestReplica(_ read: RowRead, _ plan: ReplicaPlan, _ alive: UInt64, now: UInt64) -> Int? {
         let candidates: UInt64 = alive & read.group.members & ~read.asked & ~plan.localBit
-        if plan.choice.nanoseconds != now || plan.choice.candidates != candidates {
-            plan.choice = (now, candidates, bestReplica(of: candidates, among: alive & read.group.members, plan))
+        if plan.choice.nanoseconds != now || plan.choice.candidates != candidates
+            || plan.choice.needed != read.group.needed
+        {
+            plan.choice = (
+                now, candidates, read.group.needed, bestReplica(of: candidates, among: alive, read.group, plan)
+            )
         }
         return plan.choice.position
     }
 
     /// The replicas that were already asked count as yardsticks too, or a slow one would be compared only with distant ones.
     @inline(never)
-    private func bestReplica(of positions: UInt64, among all: UInt64, _ plan: ReplicaPlan) -> Int? {
-        view.ranking(all, of: plan).first(of: positions)
+    private func bestReplica(
+        of positions: UInt64, among alive: UInt64, _ group: ConsistencyRequirement.Group, _ plan: ReplicaPlan
+    ) -> Int? {
+        view.ranking(alive & group.members, of: plan, for: group).first(of: positions)
     }
 
     private func query(
@@ -348,7 +354,7 @@ public final class RowReads: @unchecked Sendable {
             return view.localHealth != .healthy
         }
         let candidates: UInt64 = plan.alive(view.liveness) & read.group.members | read.asked
-        let ranking: ReplicaRanking = view.ranking(candidates, of: plan)
+        let ranking: ReplicaRanking = view.ranking(candidates, of: plan, for: read.group)
         guard let spare = ranking.first(of: candidates & ~read.asked & ~plan.localBit) else { return true }
         read.hasMetLaggard = ranking.isFarBehind(read.awaited, spare: spare, isTimed: true)
         guard view.spares.admits(cost: read.speculation.cost, isForLaggard: read.hasMetLaggard) else { return false }

@@ -38,8 +38,10 @@ public final class ClusterView: @unchecked Sendable {
     }
 
     /// Ranks some positions of a plan by health.
-    func ranking(_ candidates: UInt64, of plan: ReplicaPlan) -> ReplicaRanking {
-        ReplicaRanking(candidates, of: plan, self)
+    func ranking(_ candidates: UInt64, of plan: ReplicaPlan, for group: ConsistencyRequirement.Group? = nil)
+        -> ReplicaRanking
+    {
+        ReplicaRanking(candidates, of: plan, for: group, self)
     }
 
     /// Returns the live peers among some replicas that have any lag in writing, or only those that are far behind.
@@ -58,7 +60,7 @@ public final class ClusterView: @unchecked Sendable {
     package func lags(of nodes: [NodeID]) -> [UInt64] {
         let conditions: [PeerCondition?] = nodes.map { $0 == local ? nil : messages.condition(of: $0) }
         var best = PeerCondition.Yardstick()
-        for case let condition? in conditions { best.include(condition) }
+        for case let condition? in conditions { best.includeEvenIfUntried(condition) }
         return conditions.map { $0?.lag(behind: best) ?? localHealth.lagNanoseconds }
     }
 

@@ -34,8 +34,8 @@ public final class ReplicaPlan {
     private var digestReadLevels: UInt16 = 0
     /// The live and writable positions, cached for one version of `Liveness`.
     private var up: (version: UInt64, alive: UInt64, writable: UInt64) = (0, 0, 0)
-    /// The last choice of `RowReads`, with its candidates and the time of its loop iteration.
-    var choice: (nanoseconds: UInt64, candidates: UInt64, position: Int?) = (0, 0, nil)
+    /// The last choice of `RowReads`, with the time of its loop iteration, its candidates and the responses that it needed.
+    var choice: (nanoseconds: UInt64, candidates: UInt64, needed: Int, position: Int?) = (0, 0, 0, nil)
 
     package init(_ set: ReplicaSet, _ counts: ReplicaCounts, local: NodeID, placement: UInt64 = 0) {
         self.placement = placement

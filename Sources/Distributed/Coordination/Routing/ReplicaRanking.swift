@@ -13,18 +13,25 @@ struct ReplicaRanking {
     /// Replicas of the local datacenter are compared with all others. Remote ones are compared only with each other.
     private var best = PeerCondition.Yardstick()
     private var bestRemote = PeerCondition.Yardstick()
+    /// Whether the request waits for another datacenter in any case, so that a further remote replica costs no time.
+    private var needsRemote: Bool = false
 
     /// The lag at which a replica of the local datacenter gives way to a remote one.
     static var remoteHandicapNanoseconds: UInt64 { 100_000_000 }
 
-    init(_ candidates: UInt64, of plan: ReplicaPlan, _ view: ClusterView) {
+    /// - Parameter group: the responses that a read needs.
+    init(_ candidates: UInt64, of plan: ReplicaPlan, for group: ConsistencyRequirement.Group?, _ view: ClusterView) {
         (self.plan, self.view, self.candidates) = (plan, view, candidates)
         view.messages.refreshConditions()
+        var remote: UInt64 = 0
         for position in Positions(candidates) where position != plan.localPosition {
             let condition: PeerCondition = plan.link(at: position, of: view.messages).condition
             best.include(condition)
-            if !plan.set.isLocal[position] { bestRemote.include(condition) }
+            if plan.set.isLocal[position] { continue }
+            bestRemote.include(condition)
+            remote |= 1 << UInt64(position)
         }
+        if remote != 0, let group { needsRemote = !group.isMet(by: candidates & ~remote) }
     }
 
     /// Returns the best of some candidates, or nil if there is none.
@@ -40,11 +47,14 @@ struct ReplicaRanking {
     /// All candidates, best first.
     var order: [Int] { Positions(candidates).map { (key($0), $0) }.sorted(by: <).map(\.1) }
 
-    /// The candidates without any lag, which are equally good choices.
-    var healthy: UInt64 { positions { lag($0) == 0 } }
+    /// The candidates without any penalty, which are equally good choices.
+    var healthy: UInt64 { positions { penalty($0) == 0 } }
 
     /// The candidates that are not worth waiting for if another can answer instead.
     var farBehind: UInt64 { positions { lag($0) >= PeerCondition.farBehindNanoseconds } }
+
+    /// The candidates that rank after a healthy remote replica, or are far behind.
+    var avoided: UInt64 { positions { penalty($0) >= PeerCondition.farBehindNanoseconds } }
 
     /// Returns the peers among the candidates whose lag in writing is at least `nanoseconds`.
     func slowWriters(by nanoseconds: UInt64) -> UInt64 {
@@ -65,7 +75,8 @@ struct ReplicaRanking {
     /// - Parameter isTimed: whether the wait is itself a sample, which then includes the replica's disk.
     func isFarBehind(_ awaited: UInt64, spare: Int, isTimed: Bool = false) -> Bool {
         for position in Positions(awaited & candidates | 1 << UInt64(spare)) {
-            view.messages.examine(plan.set.node(at: position), forDisk: !isTimed)
+            view.messages.examine(
+                plan.set.node(at: position), for: isTimed ? .comparison : position == spare ? .disk : .lateness)
         }
         return Positions(awaited & candidates).contains { lag($0) >= lag(spare) &+ PeerCondition.farBehindNanoseconds }
     }
@@ -98,10 +109,32 @@ struct ReplicaRanking {
         return condition.lag(behind: plan.set.isLocal[position] ? best : bestRemote)
     }
 
-    /// The lag, and in the lowest bits the distance: this node, its rack, or elsewhere.
+    /// The lag, or more for a peer whose recent incidents have taken longer than the steadiest remote replica does.
+    private func penalty(_ position: Int) -> UInt64 {
+        let lag: UInt64 = lag(position)
+        guard needsRemote || !plan.set.isLocal[position], position != plan.localPosition else { return lag }
+        let condition: PeerCondition = plan.link(at: position, of: view.messages).condition
+        var excess: UInt64 = condition.unsteadiness(beside: bestRemote)
+        if plan.set.isLocal[position] {
+            let givesWay: Bool = excess >= PeerCondition.farBehindNanoseconds / 2 && standsOut(position, condition)
+            excess = givesWay ? excess &+ ReplicaRanking.remoteHandicapNanoseconds : 0
+        }
+        // It still ranks before the nodes that do not answer.
+        return max(lag, min(excess, HealthEstimate.ceilingNanoseconds / 2))
+    }
+
+    /// Whether a local peer is less steady than another one, or is the only one.
+    private func standsOut(_ position: Int, _ condition: PeerCondition) -> Bool {
+        let others: UInt64 = positions { plan.set.isLocal[$0] && $0 != position && $0 != plan.localPosition }
+        var steadiest = PeerCondition.Yardstick()
+        for other in Positions(others) { steadiest.include(plan.link(at: other, of: view.messages).condition) }
+        return others == 0 || condition.unsteadiness(beside: steadiest) > 0
+    }
+
+    /// The penalty, and in the lowest bits the distance: this node, its rack, or elsewhere.
     private func key(_ position: Int) -> UInt64 {
         let handicap: UInt64 = plan.set.isLocal[position] ? 0 : ReplicaRanking.remoteHandicapNanoseconds
         let isInRack: Bool = plan.localRack(of: view.messages) >> UInt64(position) & 1 != 0
-        return (lag(position) &+ handicap) << 2 | (position == plan.localPosition ? 0 : isInRack ? 1 : 2)
+        return (penalty(position) &+ handicap) << 2 | (position == plan.localPosition ? 0 : isInRack ? 1 : 2)
     }
 }

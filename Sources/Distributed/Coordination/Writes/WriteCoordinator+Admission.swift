@@ -5,17 +5,19 @@ import Environment
 /// When a client's write may start, and which replicas it leaves to hints (docs/decisions/admission.md).
 extension WriteCoordinator {
     /// Levels that can need another datacenter have their own window, so that a slow region does not hold up the others.
+    /// So do those that need every replica or every datacenter.
     @inline(__always)
     package func gate(for level: Consistency) -> WriteGate {
         switch level {
         case .any, .one, .localOne, .localQuorum, .localSerial, .nodeLocal: localGate
-        case .two, .three, .quorum, .eachQuorum, .all, .serial: globalGate
+        case .two, .three, .quorum, .serial: globalGate
+        case .eachQuorum, .all: strictGate
         }
     }
 
     /// Whether a write at this level may have to wait for another datacenter.
     package func isDistant(_ level: Consistency) -> Bool {
-        view.topology.datacenters.count > 1 && gate(for: level) === globalGate
+        view.topology.datacenters.count > 1 && gate(for: level) !== localGate
     }
 
     /// Adopts this node's health. Copies that wait for a hung disk stop counting, or they would block their clients.
@@ -27,9 +29,10 @@ extension WriteCoordinator {
     /// Whether a client's write should wait: for the window, or because full send queues would make it fail.
     @inline(__always)
     package func mustWait(byteCount: Int, _ plan: ReplicaPlan, _ level: Consistency) -> Bool {
-        let gate: WriteGate = gate(for: level)
-        return gate.mustWait
-            || gate.window.byteCount &+ backlog.byteCount > 2 << 20 && lacksSendSpace(byteCount: byteCount, plan, level)
+        // All windows share the send queues.
+        let unanswered: Int = localGate.window.byteCount &+ globalGate.window.byteCount &+ strictGate.window.byteCount
+        return gate(for: level).mustWait
+            || unanswered &+ backlog.byteCount > 2 << 20 && lacksSendSpace(byteCount: byteCount, plan, level)
     }
 
     @inline(never)

@@ -2,6 +2,8 @@
 package struct TrafficCounts: Equatable, Sendable {
     package var sentMessages: UInt64 = 0
     package var sentBytes: UInt64 = 0
+    /// The part of `sentBytes` that is probes and their answers, which follow the time and not the requests.
+    package var probeBytes: UInt64 = 0
     package var receivedMessages: UInt64 = 0
     package var receivedBytes: UInt64 = 0
     /// Requests that got a response, timed out, or failed for another reason.
@@ -28,7 +30,8 @@ package struct TrafficCounts: Equatable, Sendable {
 
     package mutating func add(_ other: TrafficCounts) {
         let members: [WritableKeyPath<TrafficCounts, UInt64>] = [
-            \.sentMessages, \.sentBytes, \.receivedMessages, \.receivedBytes, \.answeredRequests, \.timedOutRequests,
+            \.sentMessages, \.sentBytes, \.probeBytes, \.receivedMessages, \.receivedBytes, \.answeredRequests,
+            \.timedOutRequests,
             \.failedRequests, \.lateResponses, \.expiredOutgoing, \.expiredIncoming, \.overloadedOutgoing,
             \.overloadedIncoming, \.undelivered, \.attempts, \.connections, \.refusals, \.malformed,
         ]

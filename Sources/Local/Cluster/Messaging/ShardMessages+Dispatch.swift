@@ -204,7 +204,7 @@ extension ShardMessages {
     /// Runs the asynchronous handler of a request on loop 0.
     private func handleAsynchronously(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ replyAddress: ReplyAddress) {
         // A probe must measure this loop, as a read would.
-        if replyAddress.verbNumber == Verb.probe.rawValue { return answerProbe(replyAddress) }
+        if replyAddress.verbNumber == Verb.probe.rawValue { return answerProbe(replyAddress, over: link) }
         guard let verb = Verb(rawValue: replyAddress.verbNumber), let handler = context.handler(of: verb) else {
             return failUnhandled(replyAddress)
         }

@@ -113,7 +113,7 @@ struct DiskWatch: Sendable {
         let livePeers: [NodeID] = (near.isEmpty ? live : near).map(\.id)
         // Its peers' disks may be just as slow.
         if messages.shards[0].condition(of: local).disk.nanoseconds >= PeerCondition.farBehindNanoseconds / 2 {
-            for peer in livePeers.prefix(8) { messages.shards[0].examine(peer, forDisk: true) }
+            for peer in livePeers.prefix(8) { messages.shards[0].examine(peer, for: .disk) }
         }
         let health = LocalHealth(lagNanoseconds: messages.health.lag(of: local, behind: livePeers, at: now))
         if health == .healthy || health == .farBehind && near.isEmpty { return .healthy }

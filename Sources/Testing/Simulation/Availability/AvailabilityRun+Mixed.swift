@@ -51,9 +51,9 @@ extension AvailabilityRun {
             }
             cluster.nodes[node].kill()
             _ = await load(through: healthy, seconds: grace)
-            violations += AvailabilityChecker.violations(
-                besideSick: sick.filter { $0.sentAt >= start },
-                besideDead: await load(through: healthy, seconds: seconds))
+            compare(
+                sick.filter { $0.sentAt >= start }, with: await load(through: healthy, seconds: seconds),
+                isCoordinatorHung: coordinators == [node])
         }
     }
 }

@@ -48,14 +48,18 @@ extension AvailabilityRun {
         cluster.nodes[node].kill()
         _ = await client.load(through: others, perSecond: 4, seconds: AvailabilityRun.graceSeconds)
         let dead: [TimedRequest] = await client.load(through: others, perSecond: rate, seconds: seconds)
-        // A node that holds all data ranks texts at ONE without any message, but needs three round trips without its disk.
-        let isComparable: Bool = situation != .hungCoordinator || shape.nodeCount > 3
-        violations += AvailabilityChecker.violations(
-            besideSick: sick.filter { isComparable || $0.kind != .textSearch || $0.failure != nil }, besideDead: dead)
+        compare(sick, with: dead, isCoordinatorHung: situation == .hungCoordinator)
         for kind in SampleRequest.allCases {
             let p99s: [UInt64] = [sick, dead].compactMap { AvailabilityChecker.p99(of: kind, in: $0) }
             clock.note("p99 of \(kind.rawValue) beside the sick and the dead node: \(p99s.map { $0 / 1_000 }) µs")
         }
+    }
+
+    func compare(_ sick: [TimedRequest], with dead: [TimedRequest], isCoordinatorHung: Bool) {
+        // A node that holds all data ranks texts at ONE without any message, but needs three round trips without its disk.
+        let isComparable: Bool = !isCoordinatorHung || shape.nodeCount > 3 * shape.datacenters.count
+        violations += AvailabilityChecker.violations(
+            besideSick: sick.filter { isComparable || $0.kind != .textSearch || $0.failure != nil }, besideDead: dead)
     }
 
     /// Like `checkSick`, for one kind of request that learns nothing from the others.

@@ -47,7 +47,7 @@ package final class AvailabilityRun: @unchecked Sendable {
         case rackInDecommission = "rack-in-decommission"
         case rackInMove = "rack-in-move"
         case rackInReplacement = "rack-in-replacement"
-        /// The seed combines a topology, consistency levels, kinds of request, coordinators and one sick node. Only on request.
+        /// The seed combines a topology, consistency levels, kinds of request, coordinators and one sick node.
         case mixed
     }
 
@@ -68,8 +68,7 @@ package final class AvailabilityRun: @unchecked Sendable {
     /// - Parameter situation: if nil, the seed decides.
     package init(seed: UInt64, situation: Situation? = nil, keepsLines: Bool = false) throws {
         var generator = SeededGenerator(seed: seed ^ 0xA7A1_1AB1_E5EE_D000)
-        let drawn: [Situation] = Situation.allCases.filter { $0 != .mixed }
-        let situation: Situation = situation ?? drawn[Int(seed % UInt64(drawn.count))]
+        let situation: Situation = situation ?? Situation.allCases[Int(seed % UInt64(Situation.allCases.count))]
         var settings: [String: String] = ["memory_budget": "1GiB", "continuous_repair": "false"]
         var shardCount: Int = generator.pick([1, 2, 4, 16])
         switch situation {

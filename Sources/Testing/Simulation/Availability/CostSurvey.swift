@@ -30,7 +30,7 @@ package final class CostSurvey: @unchecked Sendable {
     private let cluster: SimulatedCluster
     private let client: SampleClient
 
-    /// Short enough for no speculative retry and no probe to be sent.
+    /// Short enough for no speculative retry to be sent.
     private static let stepNanoseconds: UInt64 = 200_000
 
     package init(_ layout: Layout) throws {
@@ -97,7 +97,7 @@ package final class CostSurvey: @unchecked Sendable {
         return highest
     }
 
-    /// The size of all messages so far, before compression and without gossip.
+    /// The size of all messages so far, before compression and without gossip and probes.
     private func sentByteCount() async throws -> Int {
         var total = 0
         for (source, node) in cluster.nodes.enumerated() {
@@ -106,7 +106,7 @@ package final class CostSurvey: @unchecked Sendable {
                 guard let target = cluster.nodes.firstIndex(where: { $0.running?.hostID == traffic.node.uuid }),
                     target != source, isCounted(from: source, to: target)
                 else { continue }
-                total += Int(traffic.counts.sentBytes)
+                total += Int(traffic.counts.sentBytes) - Int(traffic.counts.probeBytes)
             }
         }
         return total

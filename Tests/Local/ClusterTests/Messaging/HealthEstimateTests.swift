@@ -52,7 +52,44 @@ import Testing
         let healthy = estimate(answers(.read, 0))
         #expect(lag(of: sick, behind: healthy, atSecond: 5) > PeerCondition.farBehindNanoseconds)
         #expect(lag(of: sick, behind: healthy, atSecond: 20) == 0)
-        #expect(sick.needsProbe(at: 5 * Self.second) && !sick.needsProbe(at: 20 * Self.second))
+        #expect(sick.probeUrgency(at: 5 * Self.second) == 16 * 16 && sick.probeUrgency(at: 20 * Self.second) == 19)
+    }
+
+    @Test func aDistantNodeRanksLastForTenSecondsAfterAnIncident() {
+        var (lossy, steady) = (estimate(answers(.read, 280)), HealthEstimate())
+        for (time, expected) in [(9, 155), (19, 155), (20, 0)] as [(UInt64, UInt64)] {
+            let now = time * Self.second
+            lossy.add(answers(.read, 80), at: now)
+            steady.add(answers(.read, 80), at: now)
+            var best = PeerCondition.Yardstick()
+            for estimate in [lossy, steady] { best.include(estimate.condition(at: now)) }
+            #expect(lossy.condition(at: now).lag(behind: best) == 0)
+            #expect(lossy.condition(at: now).unsteadiness(beside: best) == expected * Self.millisecond)
+        }
+    }
+
+    @Test func aNodeWithoutWritesIsAYardstickOnlyWhereItCanBeTried() {
+        let (slow, untried) = (estimate(answers(.write, 107)), estimate(answers(.read, 1)))
+        var best = PeerCondition.Yardstick()
+        best.includeEvenIfUntried(untried.condition(at: 0))
+        #expect(slow.condition(at: 0).lag(behind: best) == 100 * Self.millisecond)
+        #expect(lag(of: slow, behind: untried) == 0)
+    }
+
+    @Test func aDistantNodeIsProbedLessUrgentlyThanOneThatHasSlowed() {
+        #expect(estimate(answers(.read, 80)).probeUrgency(at: Self.second) == 4)
+        #expect(estimate(answers(.read, 1), answers(.read, 80)).probeUrgency(at: Self.second) == 64)
+    }
+
+    @Test func anOldReadingOfADiskIsNoYardstick() {
+        var (fast, slow) = (ResponseTimes(), ResponseTimes())
+        fast.addDiskWait(0)
+        slow.addDiskWait(61 * Self.millisecond)
+        for (second, expected) in [(1, 60), (4, 0)] as [(UInt64, UInt64)] {
+            var busy = HealthEstimate()
+            busy.add(slow, at: second * Self.second)
+            #expect(lag(of: busy, behind: estimate(fast), atSecond: second) == expected * Self.millisecond)
+        }
     }
 
     @Test func aNodeIsSilentOnlyUntilItAnswersAnything() {

@@ -66,8 +66,6 @@ import Views
 
     @Test func aSpareBatchlogEndpointThatHangsTooIsReplaced() throws {
         try started(nodeCount: 7, factor: 7).run { cluster in
-            try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (0, 0, 'v')", .all)
-            try await cluster.letTimePass(.seconds(1))
             for node in cluster.nodes[3...] { node.machine.disk.faults.isHung = true }
             let connection = try await cluster.clients.connect(to: cluster.nodes[0])
             try await withThrowingTaskGroup(of: Void.self) { group in

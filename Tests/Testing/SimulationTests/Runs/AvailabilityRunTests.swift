@@ -18,6 +18,12 @@ import Testing
         #expect(report.operationCount > (situation == .viewDeletions ? 250 : 1_000))
     }
 
+    /// In each, a replica in one of two datacenters loses packets, or one that only scans reach.
+    @Test(arguments: cases([117 as UInt64], long: [9, 26, 145, 284])) func aLossyReplicaIsAvoided(seed: UInt64) throws {
+        let report = try AvailabilityRun(seed: seed, situation: .mixed).report()
+        #expect(report.hasPassed, "\(report.text)")
+    }
+
     /// This seed sent 3.5% extra requests when each shard had a burst of its own.
     @Test func manyShardsDoNotMultiplyTheBurstOfSpares() throws {
         let report = try AvailabilityRun(seed: 3012, situation: .overloaded).report()

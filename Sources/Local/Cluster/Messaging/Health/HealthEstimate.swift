@@ -11,6 +11,8 @@ package struct HealthEstimate: Sendable {
     /// How long a missing answer makes a node silent if nothing else is heard of it.
     private static let silenceNanoseconds: UInt64 = 3_000_000_000
     static let probeIntervalNanoseconds: UInt64 = 250_000_000
+    /// The interval for a node that seems healthy, but gets no reads.
+    private static let quietProbeIntervalNanoseconds: UInt64 = 1_000_000_000
 
     private struct Peak: Sendable {
         private var nanoseconds: UInt64 = 0
@@ -35,14 +37,37 @@ package struct HealthEstimate: Sendable {
         }
     }
 
+    /// The highest sample of the last 10 to 20 seconds.
+    private struct Worst: Sendable {
+        private static let periodNanoseconds: UInt64 = 10_000_000_000
+
+        private var (period, current, former): (UInt64, UInt64, UInt64) = (0, 0, 0)
+
+        mutating func add(_ sample: UInt64, at now: UInt64) {
+            let present: UInt64 = now / Worst.periodNanoseconds
+            if present > period { (period, current, former) = (present, 0, present == period + 1 ? current : 0) }
+            current = max(current, sample)
+        }
+
+        func nanoseconds(at now: UInt64) -> UInt64 {
+            let present: UInt64 = now / Worst.periodNanoseconds
+            return present <= period ? max(current, former) : present == period + 1 ? current : 0
+        }
+    }
+
+    private var worst = Worst()
     private var reads = Peak()
     private var writes = Peak()
     private var disk = Peak()
+    /// Only probes show the disk, and a node that gets reads gets none. An old reading would make the others look slow.
+    private var diskKnownUntil: UInt64 = 0
+    private var fastestNanoseconds: UInt64 = HealthEstimate.ceilingNanoseconds
     private var probedAt: UInt64 = 0
     private var answeredAt: UInt64?
     private var silentUntil: UInt64 = 0
+    private var suspectedUntil: UInt64 = 0
     /// When the read estimate last got a sample, or a probe was sent to get one.
-    private(set) var sampledAt: UInt64 = 0
+    private var sampledAt: UInt64 = 0
     /// Whether the node says that its disk hangs.
     package var isStalled = false
 
@@ -51,10 +76,17 @@ package struct HealthEstimate: Sendable {
     package mutating func add(_ times: ResponseTimes, at now: UInt64) {
         if let mean = times.reads.nanoseconds {
             reads.add(mean, at: now)
-            sampledAt = now
+            (sampledAt, fastestNanoseconds) = (now, min(fastestNanoseconds, mean))
         }
         if let mean = times.writes.nanoseconds { writes.add(mean, at: now) }
-        if let mean = times.disk.nanoseconds { disk.add(mean, at: now) }
+        // Neither a restart nor a handshake is a sign of further incidents.
+        if !times.isOfNewConnection {
+            worst.add(max(times.reads.nanoseconds ?? 0, times.writes.nanoseconds ?? 0), at: now)
+        }
+        if let mean = times.disk.nanoseconds {
+            disk.add(mean, at: now)
+            diskKnownUntil = now + HealthEstimate.silenceNanoseconds
+        }
         if times.hasAnswer { (answeredAt, silentUntil) = (now, 0) }
         let isQuiet: Bool = answeredAt.map { now >= $0 + HealthEstimate.ceilingNanoseconds } ?? true
         if times.isUnreachable || times.hasMissingAnswer && isQuiet {
@@ -67,21 +99,38 @@ package struct HealthEstimate: Sendable {
         return PeerCondition(
             reads: reads.delay(at: now),
             writes: isStalled ? PeerCondition.Delay(ceiling, yardstick: ceiling) : writes.delay(at: now),
-            disk: disk.delay(at: now), isSilent: now < silentUntil, isStalled: isStalled)
+            disk: now < diskKnownUntil ? disk.delay(at: now) : PeerCondition.Delay(disk.delay(at: now).nanoseconds),
+            worstNanoseconds: worst.nanoseconds(at: now), isSilent: now < silentUntil,
+            isStalled: isStalled)
     }
 
-    /// Whether the node may be avoided and so gets no reads. Without probes, client requests would have to find out
-    /// whether it is still slow.
-    package func needsProbe(at now: UInt64) -> Bool {
-        now >= sampledAt + HealthEstimate.probeIntervalNanoseconds
-            && (max(reads.delay(at: now).nanoseconds, disk.delay(at: now).nanoseconds)
-                > PeerCondition.readSlackNanoseconds
-                || writes.delay(at: now).nanoseconds > HealthEstimate.ceilingNanoseconds / 2)
+    /// Whether the node says that its disk is slow. The disks of the others must then stay known.
+    func hasSlowDisk(at now: UInt64) -> Bool { disk.delay(at: now).nanoseconds > PeerCondition.readSlackNanoseconds }
+
+    /// Returns how urgent a probe is: 0 if none is due, and otherwise in proportion to the intervals that have passed. Without
+    /// probes, client requests would have to find out whether the node has become slow, or still is.
+    package func probeUrgency(forDisk: Bool = false, at now: UInt64) -> UInt64 {
+        let delay: UInt64 = max(reads.delay(at: now).nanoseconds, disk.delay(at: now).nanoseconds)
+        let mayBeAvoided: Bool =
+            delay > PeerCondition.readSlackNanoseconds
+            || writes.delay(at: now).nanoseconds > HealthEstimate.ceilingNanoseconds / 2
+        var interval: UInt64 =
+            mayBeAvoided ? HealthEstimate.probeIntervalNanoseconds : HealthEstimate.quietProbeIntervalNanoseconds
+        if now < suspectedUntil { interval = HealthSampling.intervalNanoseconds }
+        // Distant nodes are many, and one that has become slower than it was must not wait behind all of them.
+        let hasSlowed: Bool =
+            now >= silentUntil && delay / 2 > fastestNanoseconds &+ PeerCondition.farBehindNanoseconds / 4
+        return (now - min(now, forDisk ? probedAt : sampledAt)) / interval * (hasSlowed ? 16 : 1)
     }
 
     /// - Parameter forDisk: whether recent reads do not replace a probe, because they may have found their rows in a cache.
     func allowsProbe(forDisk: Bool, at now: UInt64) -> Bool {
         now >= (forDisk ? probedAt : sampledAt) + HealthEstimate.probeIntervalNanoseconds
+    }
+
+    /// Asks for frequent probes, because a single one rarely meets a lost packet or a pause. Returns whether that is new.
+    mutating func suspect(at now: UInt64) -> Bool {
+        exchange(&suspectedUntil, with: now + HealthEstimate.silenceNanoseconds) <= now
     }
 
     package mutating func noteProbe(at now: UInt64) { (sampledAt, probedAt) = (now, now) }

@@ -22,14 +22,22 @@ package struct PeerCondition: Sendable, Equatable {
         fileprivate var reads: UInt64 = .max
         fileprivate var writes: UInt64 = .max
         fileprivate var disk: UInt64 = .max
+        fileprivate var worst: UInt64 = .max
 
         package init() {}
+
+        /// Includes a node that may have had no writes yet, as an alternative to one whose disk hangs.
+        package mutating func includeEvenIfUntried(_ condition: PeerCondition) {
+            include(condition)
+            if condition.writes.yardstick == .max { writes = min(writes, condition.reads.yardstick) }
+        }
 
         /// A node that has had no reads, as in a remote datacenter, would answer a probe as soon as a write.
         package mutating func include(_ condition: PeerCondition) {
             reads = min(
                 reads, condition.reads.yardstick == .max ? condition.writes.yardstick : condition.reads.yardstick)
             writes = min(writes, condition.writes.yardstick)
+            if condition.worstNanoseconds != 0 { worst = min(worst, condition.worstNanoseconds) }
             disk = min(disk, condition.disk.yardstick)
         }
     }
@@ -38,6 +46,8 @@ package struct PeerCondition: Sendable, Equatable {
     package var writes = Delay()
     /// How long the node says that a read of its disk takes. It is compared only with what others say.
     package var disk = Delay()
+    /// The highest response time of the last 10 to 20 seconds, or 0 without samples.
+    var worstNanoseconds: UInt64 = 0
     /// Whether the node has answered nothing for a second, or cannot be reached.
     package var isSilent = false
     /// Whether the node says that its disk hangs.
@@ -56,6 +66,13 @@ package struct PeerCondition: Sendable, Equatable {
         return max(
             reads.lag(behind: best.reads, slack: PeerCondition.readSlackNanoseconds),
             disk.lag(behind: best.disk, slack: PeerCondition.readSlackNanoseconds), writeLag(behind: best))
+    }
+
+    /// Returns how far the node's recent incidents exceed those of the steadiest one. It ranks distant nodes, whose round trip
+    /// hides a pause or a lost packet from `lag` within two seconds.
+    package func unsteadiness(beside best: Yardstick) -> UInt64 {
+        guard best.worst != .max else { return 0 }
+        return worstNanoseconds &- min(worstNanoseconds, best.worst &* 3 / 2 &+ PeerCondition.writeSlackNanoseconds)
     }
 
     /// Like `lag`, for a request that only writes.

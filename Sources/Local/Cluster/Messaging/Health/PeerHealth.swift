@@ -1,6 +1,16 @@
 import Environment
 import Synchronization
 
+/// Why a node is probed out of turn.
+package enum ProbeReason: Sendable {
+    /// Its response times are needed, which recent reads show as well.
+    case comparison
+    /// The speed of its disk is needed too, which reads from a cache hide.
+    case disk
+    /// An untimed request to it is late, which may be due to its disk, its link, a pause or only the query.
+    case lateness
+}
+
 /// The node's one estimate of the health of each member, including itself (docs/decisions/peer-health.md).
 ///
 ///     responses, waits ─▶ ResponseTimes on each loop ─▶ every 50 ms ─▶ HealthEstimate ─▶ PeerCondition on each link
@@ -56,29 +66,38 @@ package final class PeerHealth: Sendable {
         state.withLock { state in
             guard now >= state.probedAt + PeerHealth.probeSpacingNanoseconds else { return nil }
             state.probedAt = now
-            let due: [NodeID: HealthEstimate] = state.estimates.filter {
-                $0.key != local && $0.value.needsProbe(at: now)
+            let forDisk: Bool = state.estimates.values.contains { $0.hasSlowDisk(at: now) }
+            var (highest, node): (UInt64, NodeID) = (0, local)
+            for (peer, estimate) in state.estimates where peer != local {
+                let urgency: UInt64 = estimate.probeUrgency(forDisk: forDisk, at: now)
+                if (urgency, peer) > (highest, node) { (highest, node) = (urgency, peer) }
             }
-            guard let node = due.min(by: { ($0.value.sampledAt, $0.key) < ($1.value.sampledAt, $1.key) })?.key else {
-                return nil
-            }
+            guard highest > 0 else { return nil }
             state.estimates[node]?.noteProbe(at: now)
             return node
         }
     }
 
     /// Returns whether to probe a node whose estimate may be out of date. Only one caller gets true in each interval.
-    func takeProbe(of node: NodeID, forDisk: Bool, at now: UInt64) -> Bool {
+    func takeProbe(of node: NodeID, for reason: ProbeReason, at now: UInt64) -> Bool {
         state.withLock { state in
-            guard state.estimates[node]?.allowsProbe(forDisk: forDisk, at: now) ?? true else { return false }
+            // A routine probe may have been answered just before the node stopped.
+            let isNewSuspect: Bool = reason == .lateness && state.estimates[node]?.suspect(at: now) == true
+            guard isNewSuspect || state.estimates[node]?.allowsProbe(forDisk: reason != .comparison, at: now) ?? true
+            else {
+                return false
+            }
             state.estimates[node, default: HealthEstimate()].noteProbe(at: now)
             return true
         }
     }
 
-    /// Forgets the nodes that are no longer members.
+    /// Keeps an estimate for each member, and for no other node.
     func retain(_ members: [Member]) {
         let kept: Set<NodeID> = Set(members.filter { $0.state != .left }.map(\.id))
-        state.withLock { $0.estimates = $0.estimates.filter { kept.contains($0.key) } }
+        state.withLock { state in
+            state.estimates = Dictionary(
+                uniqueKeysWithValues: kept.map { ($0, state.estimates[$0] ?? HealthEstimate()) })
+        }
     }
 }

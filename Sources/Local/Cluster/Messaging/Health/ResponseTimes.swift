@@ -11,13 +11,13 @@ extension Verb {
     /// Whether the verb serves a client, and its target is chosen by health although it may not be timed.
     var isRoutedByHealth: Bool { self == .readRange || self == .findPlaces || self == .changeRead }
 
-    /// Only requests on the data lane are timed. Scans and searches use the bulk lane. Read repairs and Paxos commits may wait
+    /// Only requests on the data lane are timed. Scans and searches use the bulk lane. Paxos commits may wait
     /// for the replicas of views.
     var requestClass: RequestClass {
         switch self {
         case .probe, .readRow, .readRange: .read
         case .mutation, .checkedMutation, .forwardedMutation, .checkedForwardedMutation, .counterMutation,
-            .batchStore, .paxosPropose:
+            .batchStore, .paxosPropose, .readRepair:
             .write
         default: .untimed
         }
@@ -47,6 +47,7 @@ package struct ResponseTimes: Sendable {
     /// Whether a request has been without an answer for `HealthEstimate.ceilingNanoseconds`.
     private(set) var hasMissingAnswer = false
     private(set) var isUnreachable = false
+    var isOfNewConnection: Bool = false
 
     package init() {}
 

@@ -120,6 +120,8 @@ extension ShardMessages {
         }
         var reports: [(node: NodeID, times: ResponseTimes)] = []
         for case let link? in links.byIndex where !link.times.isEmpty {
+            link.times.isOfNewConnection =
+                link.state != .open || now < link.openedAtNanoseconds &+ HealthEstimate.ceilingNanoseconds
             if !wasPaused { reports.append((link.peer, link.times)) }
             link.times = ResponseTimes()
         }
@@ -130,32 +132,38 @@ extension ShardMessages {
     }
 
     /// Probes a node unless it has recent samples. An untimed request that is late says nothing about its peer otherwise.
-    ///
-    /// - Parameter forDisk: whether only a recent probe counts, because the request may have waited for the disk.
-    package func examine(_ node: NodeID, forDisk: Bool = false) {
+    package func examine(_ node: NodeID, for reason: ProbeReason = .comparison) {
         guard node != context.identity.node, knows(node), case let link = link(to: node, lane: .data),
             now >= link.nextProbeNanoseconds
         else { return }
         link.nextProbeNanoseconds = now &+ HealthSampling.intervalNanoseconds
-        if health.takeProbe(of: node, forDisk: forDisk, at: now) { probe(link) }
+        if health.takeProbe(of: node, for: reason, at: now) { probe(link) }
     }
 
+    /// Each peer is probed from one loop, so that not every loop needs a connection to every member.
     private func probe() {
-        guard let node = health.takeProbe(excluding: context.identity.node, at: now), knows(node) else { return }
-        probe(link(to: node, lane: .data))
+        guard !siblings.isEmpty, let node = health.takeProbe(excluding: context.identity.node, at: now) else { return }
+        siblings[Int(node.uuid.low % UInt64(siblings.count))].run { shard in
+            if !shard.isStopped, shard.knows(node) { shard.probe(shard.link(to: node, lane: .data), isRoutine: true) }
+        }
     }
 
-    private func probe(_ link: PeerLink) {
+    private func probe(_ link: PeerLink, isRoutine: Bool = false) {
         let outcome: SendOutcome = link.begin(
             .probe, for: ProbeReceiver(link), tag: 0, timeoutMilliseconds: ShardMessages.probeTimeoutMilliseconds)
-        if outcome == .ready { link.end() }
+        guard outcome == .ready else { return }
+        // A handshake would make a healthy peer look slow. If a request is late, though, the handshake may be what hangs.
+        if isRoutine, link.state != .open { link.leaveUntimed() }
+        link.traffic.counts.probeBytes &+= UInt64(MessageHeader.byteCount)
+        link.end()
     }
 
     /// Answers with the time of this node's disk reads in nanoseconds (u32), or 0 if that is too short to matter.
-    func answerProbe(_ address: ReplyAddress) {
+    func answerProbe(_ address: ReplyAddress, over link: PeerLink) {
         let own: UInt64 = condition(of: context.identity.node).disk.nanoseconds
         var body = ByteWriter(capacity: 4)
         body.write(own < PeerCondition.farBehindNanoseconds / 2 ? 0 : UInt32(clamping: own))
+        link.traffic.counts.probeBytes &+= UInt64(MessageHeader.byteCount + body.count)
         reply(address, body.span)
     }
 
