@@ -182,6 +182,9 @@ package final class StreamSource: @unchecked Sendable {
         let session = StreamSession(
             request, of: message.sender, capture, sourceState, now: host.time.monotonicNanoseconds)
         session.progress.table = await name(of: request.table)
+        guard opening.contains(request.session) else {
+            throw Refusal(code: StreamRefusal.gone, reason: "it was closed")
+        }
         sessions[request.session] = session
         startSweeping()
         return session.openResponse
@@ -210,6 +213,7 @@ package final class StreamSource: @unchecked Sendable {
 
     private func close(_ message: IncomingMessage) throws -> [UInt8] {
         let id: UUID = try sessionID(in: message)
+        opening.remove(id)
         guard let session = sessions[id], session.peer == message.sender else { return [] }
         sessions[id] = nil
         if let path = session.unacceptedPath { verify(path, of: session.request.table) }

@@ -1,14 +1,15 @@
 package import CQL
 import Coordination
 package import DataModel
+import Environment
 import Primitives
 import Storage
 
 /// Applies each committed schema to this node: storage, the catalogs of all shards, and client events.
 ///
-///     new metadata ─▶ SchemaDifference ─▶ storage: new and altered tables ─▶ catalogs ─▶ storage: dropped ones ─▶ events
+///     new metadata ─▶ SchemaDifference ─▶ storage: new and altered tables ─▶ catalogs ─▶ events ─▶ storage: dropped ones
 ///
-/// It is called with one metadata version at a time, in order.
+/// It is called with one metadata version at a time, in order. Dropped tables may be removed beside later versions.
 package actor LiveSchema {
     private var catalog: Catalog
     private let localDatacenter: String
@@ -18,6 +19,8 @@ package actor LiveSchema {
     private var unpublished: [UUID] = []
     /// Dropped tables that storage may still have, in the order in which they were dropped.
     private var droppedTableIDs: [UUID] = []
+    /// Held while one of them is removed, or gets a successor with its ID.
+    private let removalGate = SerialGate()
 
     package init(
         catalog: Catalog, localDatacenter: String, group: ShardGroup,
@@ -35,7 +38,7 @@ package actor LiveSchema {
         SystemTables.merged(in: shared)
     }
 
-    /// Applies a schema. Returns when every shard uses it and storage has tried to remove the dropped tables.
+    /// Applies a schema. Returns when every shard uses it. The caller then calls `removeDroppedTables`.
     ///
     /// - Throws: a storage error. Nothing is published in that case, and the next call retries.
     package func apply(_ shared: Schema) async throws {
@@ -44,6 +47,8 @@ package actor LiveSchema {
         if !difference.createdTables.isEmpty { try await group.engine.recordSchemaEpoch(shared.epoch) }
         for table in difference.createdTables {
             if droppedTableIDs.contains(table.id) || difference.droppedTables.contains(where: { $0.id == table.id }) {
+                await removalGate.enter()
+                defer { removalGate.leave() }
                 // This reuses a dropped table's ID. Storage can distinguish their rows only by incarnation.
                 if table.incarnation == 0 { try await group.engine.dropTable(id: table.id) }
                 droppedTableIDs.removeAll { $0 == table.id }
@@ -61,7 +66,6 @@ package actor LiveSchema {
         let created: Set<UUID> = Set(difference.createdTables.map(\.id))
         droppedTableIDs += (difference.droppedTables.map(\.id) + unpublished).filter { !created.contains($0) }
         unpublished = []
-        await removeDroppedTables()
         for event in difference.events { notifyClients(event) }
     }
 
@@ -72,11 +76,15 @@ package actor LiveSchema {
     package func removeDroppedTables() async -> (any Error)? {
         var failure: (any Error)?
         for id in droppedTableIDs {
-            do throws(StorageError) {
-                try await group.engine.dropTable(id: id)
-                droppedTableIDs.removeAll { $0 == id }
-            } catch { failure = failure ?? error }
+            await removalGate.enter()
+            defer { removalGate.leave() }
+            guard droppedTableIDs.contains(id) else { continue }
+            var isRemoved: Bool = true
+            do throws(StorageError) { try await group.engine.dropTable(id: id) } catch {
+                (failure, isRemoved) = (failure ?? error, false)
+            }
             await group.coordination.forget([id])
+            if isRemoved { droppedTableIDs.removeAll { $0 == id } }
         }
         return failure
     }

@@ -58,6 +58,7 @@ actor MetadataFollower {
     private var access: AccessRules?
     private var formats: FormatVersion?
     private let tasks: TaskSet
+    private var isSuperseded: @Sendable () -> Bool = { false }
     private var isBusy = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
 
@@ -71,9 +72,11 @@ actor MetadataFollower {
         messages.service.postponeRequests(until: applied)
     }
 
-    func follow(_ metadata: ClusterMetadata) async {
+    /// - Parameter isSuperseded: whether a later version is waiting.
+    func follow(_ metadata: ClusterMetadata, isSuperseded: @escaping @Sendable () -> Bool) async {
         await enter()
         defer { leave() }
+        self.isSuperseded = isSuperseded
         if let latest, latest.formats < metadata.formats {
             log.notice(
                 "The cluster upgraded its formats: nodes can no longer be downgraded to a release that does not support them",
@@ -128,6 +131,7 @@ actor MetadataFollower {
             try await services.backups.staging.follow(metadata)
             if schema != metadata.schema {
                 try await services.schema.apply(metadata.schema)
+                try await removeDroppedTables(services.schema)
                 warnOfIgnoredOptions(in: metadata.schema)
                 schema = metadata.schema
                 services.watch.schemaChanged(metadata.epoch)
@@ -167,14 +171,24 @@ actor MetadataFollower {
         }
     }
 
+    /// A DROP returns once its snapshot is taken. That can take long, though, and a node that leaves a later version waiting
+    /// refuses requests. The removal then goes on by itself.
+    private func removeDroppedTables(_ schema: LiveSchema) async throws {
+        guard await schema.hasDroppedTables else { return }
+        tasks.start("remove dropped tables") { await schema.removeDroppedTables() }
+        try await host.time.poll(every: .milliseconds(1), to: .milliseconds(20), within: .seconds(3_600)) {
+            !tasks.contains("remove dropped tables") || isSuperseded()
+        }
+    }
+
     private func retryWithBackoff(_ services: Services) async {
         var backoff = Backoff(from: .milliseconds(250), to: .seconds(30))
         while await host.time.tick(backoff.next()) {
             await enter()
             if let latest, applied.epoch < latest.epoch { await apply(latest) }
-            let failure: (any Error)? = await services.schema.removeDroppedTables()
             let isBehind: Bool = applied.epoch < latest?.epoch ?? 0
             leave()
+            let failure: (any Error)? = await services.schema.removeDroppedTables()
             if let failure {
                 if case StorageError.closed = failure { return tasks.close() }
                 log.warning(

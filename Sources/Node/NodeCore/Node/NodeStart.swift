@@ -311,9 +311,9 @@ struct NodeStart {
             settings: metadataSettings)
         shutdownSequence.add(.metadata) { await metadata.stop() }
         let follower = MetadataFollower(local, at: internode, messages, host, logs.logger("cluster"))
-        await metadata.listen { [addresses = logs.addresses] in
-            addresses.follow($0.members)
-            await follower.follow($0)
+        await metadata.listen { [addresses = logs.addresses, weak metadata] version in
+            addresses.follow(version.members)
+            await follower.follow(version) { [weak metadata] in metadata?.epoch ?? 0 > version.epoch }
         }
         messages.listen(metadata)
         let seeds = try SeedDirectory(configuration, host, logs.logger("cluster"))

@@ -121,7 +121,10 @@ final class ClusterUnderTest: @unchecked Sendable {
         let changed: Schema = schema
         for (index, node) in nodes.enumerated() where index != missing {
             guard let node else { continue }
-            try world.run { try await node.live.apply(changed) }
+            try world.run {
+                try await node.live.apply(changed)
+                await node.live.removeDroppedTables()
+            }
         }
     }
 

@@ -44,6 +44,7 @@ final class NodeUnderTest: Sendable {
             let live = LiveSchema(catalog: catalog, localDatacenter: "dc1", group: group) { _ in }
             await log.listen { metadata in
                 do { try await live.apply(metadata.schema) } catch { Issue.record(error) }
+                await live.removeDroppedTables()
             }
             _ = try await log.start(seeds: [], timeout: .seconds(10))
             return (group, node, log)
