@@ -19,8 +19,9 @@ package actor LiveSchema {
     private var unpublished: [UUID] = []
     /// Dropped tables that storage may still have, in the order in which they were dropped.
     private var droppedTableIDs: [UUID] = []
-    /// Held while one of them is removed, or gets a successor with its ID.
+    /// Held while one of them is removed, which is then `removingID`.
     private let removalGate = SerialGate()
+    private var removingID: UUID?
 
     package init(
         catalog: Catalog, localDatacenter: String, group: ShardGroup,
@@ -38,20 +39,18 @@ package actor LiveSchema {
         SystemTables.merged(in: shared)
     }
 
-    /// Applies a schema. Returns when every shard uses it. The caller then calls `removeDroppedTables`.
+    /// Applies a schema. Returns when every shard uses it.
     ///
+    /// - Returns: whether it has dropped tables, for which the caller must call `removeDroppedTables`.
     /// - Throws: a storage error. Nothing is published in that case, and the next call retries.
-    package func apply(_ shared: Schema) async throws {
+    @discardableResult
+    package func apply(_ shared: Schema) async throws -> Bool {
         let schema: Schema = LiveSchema.withLocalKeyspaces(shared)
         let difference = SchemaDifference(from: catalog.schema, to: schema)
         if !difference.createdTables.isEmpty { try await group.engine.recordSchemaEpoch(shared.epoch) }
         for table in difference.createdTables {
             if droppedTableIDs.contains(table.id) || difference.droppedTables.contains(where: { $0.id == table.id }) {
-                await removalGate.enter()
-                defer { removalGate.leave() }
-                // This reuses a dropped table's ID. Storage can distinguish their rows only by incarnation.
-                if table.incarnation == 0 { try await group.engine.dropTable(id: table.id) }
-                droppedTableIDs.removeAll { $0 == table.id }
+                try await makeWay(for: table)
             }
             if !unpublished.contains(table.id) { unpublished.append(table.id) }
             try await group.engine.createTable(
@@ -64,9 +63,27 @@ package actor LiveSchema {
         catalog = next
         // Tables that an earlier call created but could not publish have now been recreated or are obsolete.
         let created: Set<UUID> = Set(difference.createdTables.map(\.id))
-        droppedTableIDs += (difference.droppedTables.map(\.id) + unpublished).filter { !created.contains($0) }
+        let dropped: [UUID] = (difference.droppedTables.map(\.id) + unpublished).filter { !created.contains($0) }
+        droppedTableIDs += dropped
         unpublished = []
         for event in difference.events { notifyClients(event) }
+        return !dropped.isEmpty
+    }
+
+    /// Prepares for a table that reuses a dropped table's ID. Storage can distinguish their rows only by incarnation.
+    private func makeWay(for table: TableDefinition) async throws(StorageError) {
+        while removingID == table.id {
+            await removalGate.enter()
+            removalGate.leave()
+        }
+        // From here on, no removal of this ID begins.
+        let wasListed: Bool = droppedTableIDs.contains(table.id)
+        droppedTableIDs.removeAll { $0 == table.id }
+        guard table.incarnation == 0 else { return }
+        do { try await group.engine.dropTable(id: table.id) } catch {
+            if wasListed { droppedTableIDs.append(table.id) }
+            throw error
+        }
     }
 
     /// Removes dropped tables from storage. Returns the first error, or nil if all were removed.
@@ -79,6 +96,8 @@ package actor LiveSchema {
             await removalGate.enter()
             defer { removalGate.leave() }
             guard droppedTableIDs.contains(id) else { continue }
+            removingID = id
+            defer { removingID = nil }
             var isRemoved: Bool = true
             do throws(StorageError) { try await group.engine.dropTable(id: id) } catch {
                 (failure, isRemoved) = (failure ?? error, false)
@@ -88,8 +107,6 @@ package actor LiveSchema {
         }
         return failure
     }
-
-    package var hasDroppedTables: Bool { !droppedTableIDs.isEmpty }
 
     /// Updates the tables of keyspaces whose `durable_writes` has changed.
     private func applyDurability(_ schema: Schema) async throws {

@@ -107,6 +107,7 @@ actor MetadataFollower {
             await services.access.follow(metadata.access)
             access = metadata.access
         }
+        var hasDropped: Bool = false
         do {
             if formats != metadata.formats {
                 try await services.storage.setSSTableFormat(SSTableFormat(metadata.formats))
@@ -130,8 +131,7 @@ actor MetadataFollower {
             }
             try await services.backups.staging.follow(metadata)
             if schema != metadata.schema {
-                try await services.schema.apply(metadata.schema)
-                try await removeDroppedTables(services.schema)
+                hasDropped = try await services.schema.apply(metadata.schema)
                 warnOfIgnoredOptions(in: metadata.schema)
                 schema = metadata.schema
                 services.watch.schemaChanged(metadata.epoch)
@@ -151,9 +151,7 @@ actor MetadataFollower {
         services.gossip.publish(.schema, metadata.schema.version.description)
         services.gossip.publish(.metadataEpoch, String(metadata.epoch))
         await services.ring.follow(metadata)
-        if await services.schema.hasDroppedTables {
-            tasks.start("apply metadata again") { await self.retryWithBackoff(services) }
-        }
+        if hasDropped { await removeDroppedTables(services) }
     }
 
     /// Another release may have accepted compaction options that this one cannot use.
@@ -173,10 +171,12 @@ actor MetadataFollower {
 
     /// A DROP returns once its snapshot is taken. That can take long, though, and a node that leaves a later version waiting
     /// refuses requests. The removal then goes on by itself.
-    private func removeDroppedTables(_ schema: LiveSchema) async throws {
-        guard await schema.hasDroppedTables else { return }
-        tasks.start("remove dropped tables") { await schema.removeDroppedTables() }
-        try await host.time.poll(every: .milliseconds(1), to: .milliseconds(20), within: .seconds(3_600)) {
+    private func removeDroppedTables(_ services: Services) async {
+        tasks.start("remove dropped tables") { [tasks] in
+            guard await services.schema.removeDroppedTables() != nil else { return }
+            tasks.start("apply metadata again") { await self.retryWithBackoff(services) }
+        }
+        _ = try? await host.time.poll(every: .milliseconds(1), to: .milliseconds(20), within: .seconds(3_600)) {
             !tasks.contains("remove dropped tables") || isSuperseded()
         }
     }

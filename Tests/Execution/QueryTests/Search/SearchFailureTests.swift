@@ -123,7 +123,7 @@ import Testing
         columns[body].indexes[0].options["index_analyzer"] = "klingon"
         schema.keyspaces["ks"]?.tables["t"] = table.replacingColumns(columns)
         let (node, changed) = (try #require(cluster.nodes[2]), schema)
-        try cluster.world.run { try await node.live.apply(changed) }
+        try cluster.world.run { _ = try await node.live.apply(changed) }
         for k in 0..<30 { try cluster.run("INSERT INTO t (k, body) VALUES (\(k), 'Two nests')", on: 2, .one) }
         for text in [
             "SELECT k FROM t WHERE body : 'nest'", "SELECT k FROM t WHERE body = 'nest' ALLOW FILTERING",

@@ -94,14 +94,19 @@ import Views
                     minimum: .milliseconds(10), maximum: .milliseconds(10))
             }
             try await withThrowingTaskGroup(of: Void.self) { group in
-                for (node, name) in ["a", "b"].enumerated() {
-                    // The second has to wait for the first, which may take longer than a client does.
-                    group.addTask { _ = try? await cluster.execute("DROP KEYSPACE \(name)", at: node) }
+                // The last statement changes the placement, which reads wait for.
+                let changes = [
+                    "DROP KEYSPACE a", "DROP KEYSPACE b",
+                    "CREATE TABLE k.u (id int PRIMARY KEY) WITH ID = 5a1c395e-b41f-11e5-9f22-ba0be0483c18",
+                ]
+                for (node, text) in changes.enumerated() {
+                    group.addTask { try await cluster.execute(text, at: node) }
                     try await cluster.letTimePass(.seconds(1))
                 }
                 for id in 0..<10 {
                     try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (\(id), 0, 'v')", at: 2)
-                    try await cluster.letTimePass(.milliseconds(500))
+                    #expect(try await cluster.execute("SELECT v FROM k.t WHERE id = \(id)", at: 2).count == 1)
+                    try await cluster.letTimePass(.milliseconds(300))
                 }
                 #expect(try await cluster.nodes[2].perform { try await $0.services.engine.snapshots().count } < 30)
                 try await group.waitForAll()
