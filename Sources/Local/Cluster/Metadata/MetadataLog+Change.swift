@@ -64,7 +64,9 @@ extension MetadataLog {
         async throws -> ClusterMetadata
     {
         if let joinable = options.joinable { joinableChanges.append(joinable) }
-        let isLocked: Bool = await lock(.propose, until: options.requestDeadline)
+        let isLocked: Bool = await blocked.counting(if: options.isRequested) {
+            await lock(.propose, until: options.requestDeadline)
+        }
         joinableChanges.removeAll { $0 === options.joinable }
         var result: Result<ClusterMetadata, any Error>? = options.joinable?.result
         guard isLocked || result != nil else {
@@ -107,6 +109,7 @@ extension MetadataLog {
                 latecomers = nil
                 return await delivered(before)
             }
+            let needsConfirmation: Bool = options.confirmsNoChange && before.voters != [identity.id]
             var edit: MetadataEdit?
             var bodyError: (any Error)?
             do { edit = try await self.edit(before, &batch, body) } catch {
@@ -114,14 +117,12 @@ extension MetadataLog {
                 guard batch.openEpochs.allSatisfy(knowsDecision) else {
                     throw MetadataFailure.contended(isUncertain: true)
                 }
-                guard options.confirmsError, options.confirmsNoChange, before.voters != [identity.id] else {
-                    throw error
-                }
+                guard options.confirmsError, needsConfirmation else { throw error }
                 bodyError = error
             }
             if edit == nil {
                 if metadata?.epoch != before.epoch { continue }
-                if !options.confirmsNoChange || before.voters == [identity.id] { return await delivered(before) }
+                if !needsConfirmation { return await delivered(before, options) }
             } else if !options.isRequested, latecomers != nil {
                 try await waitForLatecomers(until: deadline.nanoseconds)
                 continue
@@ -137,7 +138,7 @@ extension MetadataLog {
                 options.isRequested || epoch == before.epoch
             {
                 if let bodyError { throw bodyError }
-                return await delivered(before)
+                return await delivered(before, options)
             }
             if case .preempted(let ballot) = outcome { round = max(round, ballot.round &+ 1) }
             if batch.isAmong(recentEdits, proposedEditIDs) { continue }
@@ -153,8 +154,9 @@ extension MetadataLog {
         await turns.end(with: MetadataMessages.Commit(clusterID: clusterID, edit: chosen))
     }
 
-    private func delivered(_ metadata: ClusterMetadata) async -> ClusterMetadata {
-        await waitForDelivery(metadata.epoch)
+    /// - Parameter options: given if the epoch is that of an earlier change.
+    private func delivered(_ metadata: ClusterMetadata, _ options: ChangeOptions? = nil) async -> ClusterMetadata {
+        await blocked.counting(if: options?.isRequested == true) { await waitForDelivery(metadata.epoch) }
         return metadata
     }
 
@@ -260,12 +262,7 @@ extension MetadataLog {
     }
 
     private func failure(_ outcome: EpochProposal.Outcome?, isUncertain: Bool) -> MetadataFailure {
-        guard case .noMajority(let reachable, let needed)? = outcome else {
-            return outcome == .undecided && !isUncertain ? .expired : .contended(isUncertain: isUncertain)
-        }
-        // The attempt can fail on unreachable peers before this node has persisted its own vote.
-        let ownCount: Int = metadata?.voters.contains(identity.id) == true ? 1 : 0
-        return .noMajority(reachable: max(reachable, ownCount), needed: needed, isUncertain: isUncertain)
+        MetadataFailure(outcome, isVoter: metadata?.voters.contains(identity.id) == true, isUncertain: isUncertain)
     }
 
     /// Returns the edit that `body` asks for, or nil if there is none.
@@ -428,6 +425,18 @@ extension MetadataLog {
     package func refresh() async {
         guard let metadata, !isStopped else { return }
         await confirmNewest(metadata)
+    }
+}
+
+extension MetadataFailure {
+    /// The failure of a change whose last attempt has had an outcome.
+    fileprivate init(_ outcome: EpochProposal.Outcome?, isVoter: Bool, isUncertain: Bool) {
+        guard case .noMajority(let reachable, let needed)? = outcome else {
+            self = outcome == .undecided && !isUncertain ? .expired : .contended(isUncertain: isUncertain)
+            return
+        }
+        // The attempt can fail on unreachable peers before this node has persisted its own vote.
+        self = .noMajority(reachable: max(reachable, isVoter ? 1 : 0), needed: needed, isUncertain: isUncertain)
     }
 }
 

@@ -58,7 +58,7 @@ actor MetadataFollower {
     private var access: AccessRules?
     private var formats: FormatVersion?
     private let tasks: TaskSet
-    private var isSuperseded: @Sendable () -> Bool = { false }
+    private weak var source: MetadataLog?
     private var isBusy = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
 
@@ -72,11 +72,10 @@ actor MetadataFollower {
         messages.service.postponeRequests(until: applied)
     }
 
-    /// - Parameter isSuperseded: whether a later version is waiting.
-    func follow(_ metadata: ClusterMetadata, isSuperseded: @escaping @Sendable () -> Bool) async {
+    func follow(_ metadata: ClusterMetadata, of source: MetadataLog?) async {
         await enter()
         defer { leave() }
-        self.isSuperseded = isSuperseded
+        self.source = source
         if let latest, latest.formats < metadata.formats {
             log.notice(
                 "The cluster upgraded its formats: nodes can no longer be downgraded to a release that does not support them",
@@ -169,15 +168,16 @@ actor MetadataFollower {
         }
     }
 
-    /// A DROP returns once its snapshot is taken. That can take long, though, and a node that leaves a later version waiting
-    /// refuses requests. The removal then goes on by itself.
+    /// A DROP returns once its snapshot is taken. That can take long, though, and later versions and statements must not wait
+    /// for it. The removal then goes on by itself.
     private func removeDroppedTables(_ services: Services) async {
         tasks.start("remove dropped tables") { [tasks] in
             guard await services.schema.removeDroppedTables() != nil else { return }
             tasks.start("apply metadata again") { await self.retryWithBackoff(services) }
         }
         _ = try? await host.time.poll(every: .milliseconds(1), to: .milliseconds(20), within: .seconds(3_600)) {
-            !tasks.contains("remove dropped tables") || isSuperseded()
+            !tasks.contains("remove dropped tables")
+                || source.map { $0.epoch > applied.epoch || !$0.blocked.isEmpty } ?? true
         }
     }
 
@@ -188,6 +188,7 @@ actor MetadataFollower {
             if let latest, applied.epoch < latest.epoch { await apply(latest) }
             let isBehind: Bool = applied.epoch < latest?.epoch ?? 0
             leave()
+            if tasks.contains("remove dropped tables") { continue }
             let failure: (any Error)? = await services.schema.removeDroppedTables()
             if let failure {
                 if case StorageError.closed = failure { return tasks.close() }

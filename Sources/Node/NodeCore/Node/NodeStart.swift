@@ -313,7 +313,7 @@ struct NodeStart {
         let follower = MetadataFollower(local, at: internode, messages, host, logs.logger("cluster"))
         await metadata.listen { [addresses = logs.addresses, weak metadata] version in
             addresses.follow(version.members)
-            await follower.follow(version) { [weak metadata] in metadata?.epoch ?? 0 > version.epoch }
+            await follower.follow(version, of: metadata)
         }
         messages.listen(metadata)
         let seeds = try SeedDirectory(configuration, host, logs.logger("cluster"))

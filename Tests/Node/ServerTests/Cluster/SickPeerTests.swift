@@ -80,7 +80,7 @@ import Views
         }
     }
 
-    @Test func aSlowDropDoesNotHoldUpLaterMetadata() throws {
+    @Test(arguments: [0, 1]) func aSlowDropDoesNotHoldUpLaterMetadata(step: Int) throws {
         let keyspaces = ["a", "b"].map {
             "CREATE KEYSPACE \($0) WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
         }
@@ -100,7 +100,7 @@ import Views
                     "CREATE TABLE k.u (id int PRIMARY KEY) WITH ID = 5a1c395e-b41f-11e5-9f22-ba0be0483c18",
                 ]
                 for (node, text) in changes.enumerated() {
-                    group.addTask { try await cluster.execute(text, at: node) }
+                    group.addTask { try await cluster.execute(text, at: node * step) }
                     try await cluster.letTimePass(.seconds(1))
                 }
                 for id in 0..<10 {
