@@ -21,4 +21,16 @@ package struct MergedPage: Sendable {
         let sources = pages.map { FragmentCursor($0.fragments, limit: covered, isReversed: isReversed) }
         return ReadCursor(sources: sources, isReversed: isReversed)
     }
+
+    /// Set if the replicas agree, and one has filtered or aggregated the rows. The page then has no other source.
+    package var summary: PageSummary? { pages.first?.summary }
+
+    /// Returns a cursor over the rows between two folds of the summary.
+    ///
+    /// - Parameter end: nil for the end of the page.
+    package func cursor(from start: Int, to end: Int?, isReversed: Bool) -> ReadCursor {
+        let fragments: [UInt8] = Array(pages[0].fragments[start..<(end ?? pages[0].fragments.count)])
+        return ReadCursor(
+            sources: [FragmentCursor(fragments, limit: covered, isReversed: isReversed)], isReversed: isReversed)
+    }
 }

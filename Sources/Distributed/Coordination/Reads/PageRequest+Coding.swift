@@ -9,7 +9,7 @@ import Storage
 ///                · flags u8 (1 digest, 2 reversed, 4 first slices, 8 columns, 16 one partition,
 ///                  32 omit dead rows, 64 partition row limit, 128 further partitions) · partitions
 ///                · slices · [slices of the first partition] · [u16 count · column u16 *] · [partition row limit u32]
-///                · [u16 count · (token i64 · key · slices) *] · [shares u16]
+///                · [u16 count · (token i64 · key · slices) *] · [shares u16 · [pushdown]]
 ///     partitions := token i64 · key (one partition) | position · position
 ///     position := token i64 · flags u8 (1 after, 2 key) · [key (u16 length · bytes)]
 ///     slices := u16 count · (start (u32 length · bytes) · end (u32 length · bytes)) *
@@ -48,7 +48,8 @@ extension PageRequest {
             PageRequest.write(command.partitions, to: &writer)
             PageRequest.write(command.slices, to: &writer)
         }
-        if shares < ServiceLevel.fullShares { writer.write(UInt16(clamping: shares)) }
+        if shares < ServiceLevel.fullShares || pushdown != nil { writer.write(UInt16(clamping: shares)) }
+        if let pushdown { pushdown.write(to: &writer) }
     }
 
     private static var flagsOffset: Int { 44 }
@@ -97,7 +98,7 @@ extension PageRequest {
             further.append(ReadCommand(partitions: partition, slices: try PageRequest.readSlices(&reader)))
         }
         if !reader.isAtEnd { self.shares = Int(try reader.readUInt16()) }
-        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a read") }
+        if !reader.isAtEnd { self.pushdown = try Pushdown(from: &reader) }
         self.command = ReadCommand(
             partitions: partitions, slices: slices, firstPartitionSlices: first, isReversed: flags & 2 != 0,
             columns: columns)

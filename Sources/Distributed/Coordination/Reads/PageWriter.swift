@@ -14,7 +14,8 @@ package import Storage
 package final class PageWriter: @unchecked Sendable {
     private var request: PageRequest
     private var bytes: ByteWriter
-    /// In a digest request, the size of the rows that were not written to `bytes`.
+    /// The size of what a digest request or a `Pushdown` has not written to `bytes`. It counts toward the byte limit, so
+    /// that the page ends at the same row on all replicas.
     private var unwrittenByteCount = 0
     private var hashed = ByteWriter(capacity: 1_024)
     private var digest = PageDigest()
@@ -176,6 +177,7 @@ package final class PageWriter: @unchecked Sendable {
             covered: covered, liveRowCount: liveRowCount, tombstoneCount: counts.tombstones, digest: digest,
             fragments: request.isDigest ? [] : bytes.array(), isDigest: request.isDigest)
         page.omitted = omitted
+        if !request.isDigest { page.savedByteCount = unwrittenByteCount }
         // A count of zero tells the coordinator that nothing was omitted.
         if hasOmittedRows { page.omitted.tombstoneCount = max(1, omitted.tombstoneCount) }
         return page
@@ -215,9 +217,10 @@ package final class PageWriter: @unchecked Sendable {
         if !cursor.staticRow.isEmpty {
             let row = unsafe RawSpan(_unsafeBytes: cursor.staticRow)
             let body: Int = mutation.beginStaticRow(&bytes)
-            bytes.write(row)
-            mutation.endBody(body, &bytes)
             hasLiveStatic = try countTombstones(in: row).isLive
+            // A partition without live data may be removed again, and must then leave nothing in `unwrittenByteCount`.
+            if hasLiveStatic { try write(cursor.staticRow) } else { bytes.write(row) }
+            mutation.endBody(body, &bytes)
             try hashRow(row)
             // Each page of a partition repeats its static row, so a large one would leave no space for rows.
             if fragment?.start == 0 { byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit) + row.byteCount }
@@ -253,7 +256,7 @@ package final class PageWriter: @unchecked Sendable {
         if request.isDigest, isLive {
             unwrittenByteCount &+= 8 &+ clustering.count &+ row.count
         } else if let body = fragment?.mutation.beginRow(clustering: clustering.bytes, to: &bytes) {
-            bytes.write(row)
+            try write(row)
             fragment?.mutation.endBody(body, &bytes)
         }
         if isLive {
@@ -265,6 +268,19 @@ package final class PageWriter: @unchecked Sendable {
             covered = ReadMark(token: open.token, key: openKey, clustering: [UInt8](clustering))
             isFull = true
         }
+    }
+
+    /// Writes the values of a row that the coordinator needs.
+    @inline(__always)
+    private func write(_ row: UnsafeRawBufferPointer) throws(StorageError) {
+        guard !request.isDigest, let columns = request.pushdown?.columns else { return bytes.write(row) }
+        let start: Int = bytes.count
+        do throws(DecodingError) {
+            try ColumnProjection.write(row, keeping: columns, nowSeconds: request.nowSeconds, to: &bytes)
+        } catch {
+            throw .decoding(error)
+        }
+        unwrittenByteCount &+= row.count &- (bytes.count &- start)
     }
 
     /// Omits the current row, which is dead, and any following rows known to be dead.

@@ -42,18 +42,35 @@ extension ReadCoordinator {
                 round.level, received: 0, required: collector.rule.needed, hasData: false, failures: collector.failures)
         }
         if responses.allSatisfy({ $0.page.digest == data.digest && $0.page.covered == data.covered }) {
-            return MergedPage(pages: [data], covered: data.covered)
+            return MergedPage(pages: [data], covered: data.summary?.end ?? data.covered)
         }
+        #if PLANTS
+        if InjectedBug.isEnabled(.trustReducedPage), data.summary != nil {
+            return MergedPage(pages: [data], covered: data.summary?.end ?? data.covered)
+        }
+        #endif
         round.trace?.add("Digest mismatch: the replicas returned different data")
         if round.request.partitionRowLimit != nil { throw LimitedPagesDiffer() }
+        // A filter may pass the merge of two rows that it rejects, and read repair needs every cell.
+        var unreduced: Round = round
+        unreduced.request.pushdown = nil
+        return try await resolveMismatch(
+            responses.map { ($0.position, $0.page.isReduced ? $0.page.withoutData : $0.page) }, collector.rule,
+            unreduced, policy, alive)
+    }
+
+    private func resolveMismatch(
+        _ responses: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
+        _ policy: ReadPolicy, _ alive: UInt64
+    ) async throws -> MergedPage? {
         if round.request.omitsDeadRows {
-            if let page = try await mergeParts(responses, collector.rule, round, policy, alive) { return page }
+            if let page = try await mergeParts(responses, rule, round, policy, alive) { return page }
             var whole: Round = round
             whole.request.omitsDeadRows = false
             let known = responses.map { ($0.position, $0.page.isWhole ? $0.page : $0.page.withoutData) }
-            return try await merge(known, collector.rule, whole, policy, alive)
+            return try await merge(known, rule, whole, policy, alive)
         }
-        return try await merge(responses, collector.rule, round, policy, alive)
+        return try await merge(responses, rule, round, policy, alive)
     }
 
     /// Merges the replicas' full data and repairs those that are out of date.

@@ -255,6 +255,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         var request: PageRequest = round.request
         request.isDigest = isDigest
         let target: NodeID = round.plan.set.node(at: position)
+        if isDigest || target == view.local { request.pushdown = nil }
         let kind: String = isDigest ? "digest" : "data"
         guard target != view.local else {
             round.trace?.add("reading \(kind) locally")

@@ -1,4 +1,5 @@
 package import DataModel
+import Environment
 package import Primitives
 package import Storage
 
@@ -52,6 +53,8 @@ package struct PageRequest: Sendable, Hashable {
     package var further: [ReadCommand] = []
     /// The priority of the client's service level (format 15).
     package var shares: Int = ServiceLevel.fullShares
+    /// What the replica may leave out of the page (format 16).
+    package var pushdown: Pushdown?
 
     package static let defaultByteLimit = 1 << 20
 
@@ -74,6 +77,11 @@ package struct PageRequest: Sendable, Hashable {
         if case .one = command.partitions { omitsDeadRows && !command.isSingleRow } else { false }
     }
 
+    /// Whether the replica should filter or aggregate a page. Sending a small one costs less than planning the statement.
+    func isWorthReducing(_ page: ReadPage) -> Bool {
+        page.fragments.count >= internalLimit(4 << 10, small: 1) && pushdown?.statement.isEmpty == false
+    }
+
     /// The command for a replica's cursor.
     package func command(for table: TableStore) -> ReadCommand {
         command.paged(rowCount: rowLimit, hasLazyRanges: clipsRanges && table.mayClipRanges)
@@ -87,9 +95,11 @@ package struct LimitedPagesDiffer: Error {}
 /// One replica's response to a page request. Each partition is a fragment encoded as a mutation, so that it can be
 /// merged, compared and sent on as a repair.
 ///
-///     page := flags u8 (1: covers the whole request; 2: has no fragments; 4: truncation; 8: rows omitted)
+///     page := flags u8 (1: covers the whole request; 2: has no fragments; 4: truncation; 8: rows omitted;
+///             16: bytes saved; 32: summary)
 ///             · live rows u32 · tombstones u32 · digest (16) · [truncation i64] · [tombstones omitted u32
-///             · edge count u16 · (u32 length · clustering bound)*] · [mark] · fragments
+///             · edge count u16 · (u32 length · clustering bound)*] · [bytes saved u32] · [summary]
+///             · [mark] · fragments
 ///     mark := token i64 · key (u16 length · bytes) · has clustering u8 · [clustering (u32 length · bytes)]
 ///     fragment := u32 length · mutation
 package struct ReadPage: Sendable, Hashable {
@@ -105,6 +115,9 @@ package struct ReadPage: Sendable, Hashable {
     /// The last truncation of the table that the replica had finished before it read; 0 for none.
     package var truncation: Int64 = 0
     package var omitted = OmittedRows()
+    /// How much larger the fragments would be without the request's `Pushdown`.
+    package var savedByteCount: Int = 0
+    package var summary: PageSummary?
 
     /// A summary of the dead rows that were omitted from a page.
     package struct OmittedRows: Sendable, Hashable {
@@ -130,6 +143,12 @@ package struct ReadPage: Sendable, Hashable {
     /// Whether the page contains all of its rows, dead or alive.
     package var isWhole: Bool { !isDigest && omitted.tombstoneCount == 0 }
 
+    /// The size of the rows and the partial aggregates.
+    package var byteCount: Int { summary?.folds.reduce(fragments.count) { $0 + $1.state.count } ?? fragments.count }
+
+    /// Whether a `Pushdown` has removed data, so that the page must not be merged with another.
+    package var isReduced: Bool { savedByteCount > 0 || summary != nil }
+
     /// The replica's count of tombstones if the coordinator cannot count them from the fragments, or else 0.
     package var reportedTombstoneCount: Int { omitted.tombstoneCount > 0 ? tombstoneCount : 0 }
 
@@ -138,14 +157,19 @@ package struct ReadPage: Sendable, Hashable {
         var page: ReadPage = self
         page.fragments = []
         page.isDigest = true
+        (page.savedByteCount, page.summary) = (0, nil)
         return page
     }
 
     package func write(to writer: inout ByteWriter) {
         let hasOmissions: Bool = omitted != OmittedRows()
-        writer.write(
-            UInt8(covered == nil ? 1 : 0) | UInt8(isDigest ? 2 : 0) | UInt8(truncation == 0 ? 0 : 4)
-                | UInt8(hasOmissions ? 8 : 0))
+        var flags: UInt8 = covered == nil ? 1 : 0
+        if isDigest { flags |= 2 }
+        if truncation != 0 { flags |= 4 }
+        if hasOmissions { flags |= 8 }
+        if savedByteCount > 0 { flags |= 16 }
+        if summary != nil { flags |= 32 }
+        writer.write(flags)
         writer.write(UInt32(clamping: liveRowCount))
         writer.write(UInt32(clamping: tombstoneCount))
         writer.write(digest.low)
@@ -159,6 +183,8 @@ package struct ReadPage: Sendable, Hashable {
                 writer.write(edge)
             }
         }
+        if savedByteCount > 0 { writer.write(UInt32(clamping: savedByteCount)) }
+        if let summary { summary.write(to: &writer) }
         if let covered { covered.write(to: &writer) }
         if !isDigest { writer.write(fragments) }
     }
@@ -177,7 +203,7 @@ package struct ReadPage: Sendable, Hashable {
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let flags = try reader.readUInt8()
-        guard flags & ~15 == 0 else { throw .invalid(offset: 0, what: "unknown flags of a page") }
+        guard flags & ~63 == 0 else { throw .invalid(offset: 0, what: "unknown flags of a page") }
         self.liveRowCount = Int(try reader.readUInt32())
         self.tombstoneCount = Int(try reader.readUInt32())
         let low = try reader.readUInt64()
@@ -189,9 +215,14 @@ package struct ReadPage: Sendable, Hashable {
                 omitted.edges.append(try reader.readArray(Int(try reader.readUInt32())))
             }
         }
+        if flags & 16 != 0 { savedByteCount = Int(try reader.readUInt32()) }
+        if flags & 32 != 0 { summary = try PageSummary(from: &reader) }
         self.covered = flags & 1 == 0 ? try ReadMark(from: &reader) : nil
         self.isDigest = flags & 2 != 0
         self.fragments = try reader.readArray(reader.remaining)
+        if let last = summary?.folds.last, last.offset > fragments.count {
+            throw .invalid(offset: reader.offset, what: "partial aggregates beyond the rows of a page")
+        }
     }
 }
 

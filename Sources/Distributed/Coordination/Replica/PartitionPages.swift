@@ -55,6 +55,11 @@ final class PartitionPages: @unchecked Sendable {
             if progress == .finished, replica.store.isDurable(pageRead.cursor.lastPosition) {
                 spareWriter = pageRead.writer
                 guard let page = end(pageRead) else { return }
+                if request.isWorthReducing(page), queue.hasCapacity, replica.store.reads.replicas.hasCapacity {
+                    return queue.run(shares: request.shares, reply) { [self] admission in
+                        await send(page, for: request, reply, admission)
+                    }
+                }
                 responseBuffer.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
                 page.write(to: &responseBuffer)
                 return responseBuffer.withUnsafeBytes { messages.reply(reply, $0.bytes) }
@@ -93,10 +98,18 @@ final class PartitionPages: @unchecked Sendable {
             do throws(StorageError) {
                 try await pageRead.writer.fill(from: pageRead.cursor)
                 try await replica.waitUntilDurable(pageRead.cursor.lastPosition)
-                guard let page = end(pageRead) else { return }
-                await messages.reply(reply, byteCount: page.fragments.count) { page.write(to: &$0) }
+                if let page = end(pageRead) { await send(page, for: request, reply, admission) }
             } catch { fail(reply, .storage(error)) }
         }
+    }
+
+    private func send(_ whole: ReadPage, for request: PageRequest, _ reply: ReplyAddress, _ admission: ReplicaAdmission)
+        async
+    {
+        do throws(StorageError) {
+            let page: ReadPage = try await replica.reduced(whole, for: request, admission)
+            await messages.reply(reply, byteCount: page.byteCount) { page.write(to: &$0) }
+        } catch { fail(reply, .storage(error)) }
     }
 
     /// Returns nil if it has responded with a failure.

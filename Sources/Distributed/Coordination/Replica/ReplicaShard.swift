@@ -70,6 +70,8 @@ public final class ReplicaShard: @unchecked Sendable {
     private var unboundStages: WriteStages
     /// Performs the feed stage; nil for a replica without it.
     package private(set) var changes: ChangeCapture?
+    /// Evaluates the statements of coordinators. Without it, pages keep all their rows.
+    package var makeReduction: ReductionFactory?
     package var recorders: WriteGroupRecorders = WriteGroupRecorders()
     /// Performs the views stage; nil for a replica without it, and once view maintenance has stopped.
     private(set) var views: (any ViewMaintenance)?

@@ -262,8 +262,11 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         let trace: RequestTrace? = messages.trace(of: reply)
         reads.run(shares: request.shares, reply) { [self] admission in
             do {
-                let page: ReadPage = try await node.page(request, trace, admission: admission)
-                await messages.reply(reply, byteCount: page.fragments.count) { page.write(to: &$0) }
+                let page: ReadPage = try await replica.reduced(
+                    node.page(request, trace, admission: admission), for: request, admission)
+                await messages.reply(reply, byteCount: page.byteCount) { page.write(to: &$0) }
+            } catch let error as StorageError {
+                fail(reply, ReplicaError.storage(error))
             } catch {
                 fail(reply, error)
             }

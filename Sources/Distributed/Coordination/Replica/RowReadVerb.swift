@@ -185,14 +185,17 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             case .needsCursor: return .notInMemory
             case .none:
                 let digest = try RowDigest(nil, shadow: shadow, frame, scratch: &hashed)
-                if wantsRow { encodeResponse(digest, nil) }
+                if wantsRow { beginResponse(digest, hasRow: false) }
                 return .digest(digest, position)
             case .row(let bytes):
                 guard bytes.count <= ReadMemory.smallByteCount || admits(bytes.count, isSent: wantsRow) else {
                     return .needsPage
                 }
                 let digest = try RowDigest(unsafe RawSpan(_unsafeBytes: bytes), shadow: shadow, frame, scratch: &hashed)
-                if wantsRow { encodeResponse(digest, bytes) }
+                if wantsRow {
+                    beginResponse(digest, hasRow: true)
+                    try addToResponse(bytes, of: table, nowSeconds: now)
+                }
                 return .digest(digest, position)
             }
         } catch is DecodingError {
@@ -211,10 +214,24 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         return turn.byteCount <= 2 << 20
     }
 
-    private func encodeResponse(_ digest: RowDigest, _ row: UnsafeRawBufferPointer?) {
+    private func beginResponse(_ digest: RowDigest, hasRow: Bool) {
         fetched.write(digest.low)
         fetched.write(digest.high)
-        fetched.write(UInt8(row == nil ? 0 : 1))
-        if let row { fetched.write(row) }
+        fetched.write(UInt8(hasRow ? 1 : 0))
+    }
+
+    /// A small row is not worth rewriting, and the liveness of a view's row depends on all its cells.
+    private func addToResponse(_ row: UnsafeRawBufferPointer, of table: TableStore, nowSeconds: Int64)
+        throws(DecodingError)
+    {
+        guard row.count > internalLimit(256, small: 0), columns.count < table.definition.regulars.count,
+            !table.definition.isView
+        else { return fetched.write(row) }
+        do throws(DecodingError) {
+            try ColumnProjection.write(row, keeping: columns, nowSeconds: nowSeconds, to: &fetched)
+        } catch {
+            fetched.removeAll()
+            throw error
+        }
     }
 }

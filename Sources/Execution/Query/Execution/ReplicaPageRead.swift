@@ -19,6 +19,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     private let level: Consistency
     private let trace: RequestTrace?
     private let isReversed: Bool
+    private let statement: PreparedStatement?
     private let serial: SerialRead?
     /// The largest mean size of the rows of a page. A page has at least one row, whatever its limit.
     private var rowByteCount: Int = 0
@@ -33,6 +34,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         self.level = context.consistency
         self.trace = context.trace
         self.isReversed = plan.isReversed
+        self.statement = context.statement
         self.serial = context.consistency.isSerial ? SerialRead(proxy: proxy, read: read, context: context) : nil
         run.tombstones.leaveChecksToReplicas()
     }
@@ -198,6 +200,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         var request: PageRequest = table.pageRequest(commands[0], nowSeconds: run.now, rowLimit: Int(Int32.max))
         (request.byteLimit, request.tombstoneLimit) = (byteLimit, run.replicaTombstoneLimit(after: tombstoneCount))
         request.further = Array(commands.dropFirst())
+        request.pushdown = pushdown(hasManyRows: false)
         do {
             return try await send(request, to: group.plan).split(
                 among: commands, graceStart: request.graceStart)
@@ -205,6 +208,16 @@ final class ReplicaPageRead: @unchecked Sendable {
             // The tombstones may be beyond the rows that are needed.
             return commands.map { _ in nil }
         }
+    }
+
+    /// Returns what replicas may leave out. The liveness of a view's row, and a text's score, can depend on any cell.
+    private func pushdown(hasManyRows: Bool) -> Pushdown? {
+        guard proxy.coordination.view.messages.formats >= .pushdown, !level.isSerial, !table.views.isView,
+            run.bindings.texts == nil
+        else { return nil }
+        let pushed: PushedStatement? =
+            hasManyRows ? statement.flatMap { PushedStatement($0, for: run, in: proxy.configuration.catalog) } : nil
+        return Pushdown(columns: run.plan.fetchedColumnIDs, statement: pushed?.encoded ?? [])
     }
 
     /// A page holds at least one row regardless of its byte limit, so concurrent large rows can overflow a send queue.
@@ -278,7 +291,7 @@ final class ReplicaPageRead: @unchecked Sendable {
 
     /// Detects a short read: a single-partition page that hit a replica's row limit with too few live rows.
     private func isShort(_ page: MergedPage, of request: PageRequest, target: Int) throws -> Bool {
-        guard case .one = request.command.partitions, page.covered?.clustering != nil,
+        guard case .one = request.command.partitions, page.covered?.clustering != nil, page.summary == nil,
             page.pages.count > 1 || mayHaveDroppedCells || table.views.isView,
             page.pages.contains(where: { $0.liveRowCount >= request.rowLimit })
         else { return false }
@@ -298,6 +311,7 @@ final class ReplicaPageRead: @unchecked Sendable {
             byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: tombstoneCount))
         request.omitsDeadRows = !level.isSerial
         request.partitionRowLimit = sizing.partitionRowLimit
+        request.pushdown = pushdown(hasManyRows: !command.isSingleRow)
         let targetRowCount: Int = request.rowLimit
         while true {
             try read.cancellation?.check()
@@ -333,11 +347,11 @@ final class ReplicaPageRead: @unchecked Sendable {
             }
             if case let page = try await page(affordable, from: plan),
                 affordable.byteLimit == request.byteLimit || page.covered == nil
-                    || page.byteCount < affordable.byteLimit,
+                    || page.storedByteCount < affordable.byteLimit,
                 run.permit?.mayKeep(byteCount: page.byteCount) ?? true
             {
                 if let first = page.pages.first, first.liveRowCount > 0 {
-                    rowByteCount = max(rowByteCount, page.byteCount / first.liveRowCount)
+                    rowByteCount = max(rowByteCount, page.storedByteCount / first.liveRowCount)
                 }
                 // A page counts twice, as on its replica, so that both take the same reads for large.
                 run.inputByteCount += 2 * page.byteCount
@@ -368,8 +382,12 @@ final class ReplicaPageRead: @unchecked Sendable {
                 let reportedCount: Int = run.tombstoneCount + page.reportedTombstoneCount
                 run.tombstones.add(omitted: page.omittedTombstoneCount, counted: page.reportedTombstoneCount)
                 let endsInside: Bool = page.covered?.clustering != nil || part.endsInside
-                let isFull: Bool = try await read.drive(
-                    run, page.cursor(isReversed: isReversed), on: proxy.loop, endsInside: endsInside)
+                if let summary = page.summary {
+                    trace?.add(
+                        "A replica has filtered out \(summary.rejectedRowCount) rows and aggregated "
+                            + "\(summary.rowCount - summary.rejectedRowCount)")
+                }
+                let isFull: Bool = try await read.drive(page, on: proxy.loop, endsInside: endsInside)
                 run.tombstones.report(atLeast: reportedCount)
                 if isFull || run.isDone { return .satisfied }
                 guard let rest = rest(of: command, after: page.covered) else {
@@ -399,5 +417,7 @@ final class ReplicaPageRead: @unchecked Sendable {
 }
 
 extension MergedPage {
-    var byteCount: Int { pages.reduce(0) { $0 + $1.fragments.count } }
+    var byteCount: Int { pages.reduce(0) { $0 + $1.byteCount } }
+    /// The size that the replicas have read, and would send after a digest mismatch.
+    var storedByteCount: Int { pages.reduce(0) { $0 + $1.fragments.count + $1.savedByteCount } }
 }

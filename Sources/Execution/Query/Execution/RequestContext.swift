@@ -42,6 +42,8 @@ package struct RequestContext: Sendable {
     package var queuedNanoseconds: UInt64 = 0
     /// Set for a read that a client can cancel.
     package var cancellation: ReadCancellation?
+    /// The statement that is executed. Replicas can evaluate a SELECT too.
+    var statement: PreparedStatement?
     /// False for internal requests, and for requests that the hot path has already charged.
     package var isRateLimited: Bool = false
 

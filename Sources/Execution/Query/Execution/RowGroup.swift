@@ -100,6 +100,21 @@ final class RowGroup {
         for (state, other) in zip(states, later.states) { try (state as? any MergeableAggregateState)?.merge(other) }
     }
 
+    /// Starts to aggregate further rows of a group that another node has opened.
+    func beginFold(_ bindings: Bindings) {
+        reset(bindings)
+        isOpen = true
+    }
+
+    func writeStates(to writer: inout ByteWriter) {
+        for case let state as any MergeableAggregateState in states { state.write(to: &writer) }
+    }
+
+    /// Merges what `writeStates` has written for later rows.
+    func mergeStates(from reader: inout ByteReader) throws {
+        for case let state as any MergeableAggregateState in states { try state.merge(from: &reader) }
+    }
+
     /// Whether subsets of the rows can be aggregated separately and then merged.
     var isMergeable: Bool { states.allSatisfy { $0 is any MergeableAggregateState } }
 

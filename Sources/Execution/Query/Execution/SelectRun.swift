@@ -328,7 +328,7 @@ package final class SelectRun: @unchecked Sendable {
         }
     }
 
-    private func matchesFilters() throws -> Bool {
+    func matchesFilters() throws -> Bool {
         try plan.restrictions.filters.withUnsafeBufferPointer { all in
             var words: AnalyzedFilter.RowWords = []
             for index in all.indices where try !all[index].isAlternative && !matches(all[index], at: index, &words) {
@@ -426,7 +426,7 @@ package final class SelectRun: @unchecked Sendable {
 
     // MARK: Groups
 
-    private func startsGroup(_ group: RowGroup) throws -> Bool {
+    func startsGroup(_ group: RowGroup) throws -> Bool {
         var prefix: Int = plan.groupColumnCount - plan.table.partitionKey.count
         var functionValue: [UInt8]?
         if let function = plan.grouping.function {

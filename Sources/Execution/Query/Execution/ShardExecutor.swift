@@ -94,6 +94,7 @@ public final class ShardExecutor: @unchecked Sendable {
             proxy: proxy, configuration: configuration, identifiers: identifiers)
         group.coordination.transactions.sweeper.configure(limits.timeouts.paxos(requested: nil))
         coordination.paxos.keepOutcomes(for: node.limits.transactionIDRetention)
+        replica.makeReduction = { [configuration] in PageReducer($0, $1, in: configuration.catalog) }
         configure(node.limits.guardrails)
     }
 
@@ -128,7 +129,7 @@ public final class ShardExecutor: @unchecked Sendable {
         let keyspace: String? = statement.keyspace ?? context.keyspace
         try context.login?.check(statement, keyspace: keyspace, catalog.schema)
         var context: RequestContext = context
-        context.timeout = try requestedTimeout(statement, values, context)
+        (context.statement, context.timeout) = (statement, try requestedTimeout(statement, values, context))
         switch statement.plan {
         case .truncate, .schema, .access: break
         default: context.applyTimeLimits(time)

@@ -1,5 +1,6 @@
 package import CQL
 package import DataModel
+import Primitives
 
 /// A function over many rows.
 package struct AggregateFunction: Sendable {
@@ -34,4 +35,8 @@ package protocol AggregateState: AnyObject {
 protocol MergeableAggregateState: AggregateState {
     /// Merges another state of the same function, which covers later rows.
     func merge(_ later: any AggregateState) throws(CQLError)
+    /// Encodes the state for another node (docs/formats/internode.md).
+    func write(to writer: inout ByteWriter)
+    /// Merges an encoded state, which covers later rows.
+    func merge(from reader: inout ByteReader) throws
 }

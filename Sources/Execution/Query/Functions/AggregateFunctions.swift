@@ -1,5 +1,6 @@
 package import CQL
 package import DataModel
+import Primitives
 
 /// The built-in aggregates: `count`, `min`, `max`, `sum`, `avg`.
 package enum AggregateFunctions {
@@ -51,8 +52,10 @@ package enum AggregateFunctions {
 final class CountState: MergeableAggregateState {
     var count: Int64 = 0
 
-    func add(_ value: [UInt8]?) throws(CQLError) { count += 1 }
+    func add(_ value: [UInt8]?) throws(CQLError) { count &+= 1 }
     func merge(_ later: any AggregateState) { count += (later as? CountState)?.count ?? 0 }
+    func write(to writer: inout ByteWriter) { writer.write(count) }
+    func merge(from reader: inout ByteReader) throws { count &+= try reader.readInt64() }
     func result() throws(CQLError) -> [UInt8]? { SelectorEvaluation.bigint(count) }
 }
 
@@ -77,5 +80,12 @@ private final class MinMaxState: MergeableAggregateState {
     }
 
     func merge(_ later: any AggregateState) throws(CQLError) { try add(try later.result()) }
+    func write(to writer: inout ByteWriter) { SelectRun.write(best, to: &writer) }
+
+    func merge(from reader: inout ByteReader) throws {
+        let length = Int(Int32(bitPattern: try reader.readUInt32()))
+        if length >= 0 { try add(try reader.readArray(length)) }
+    }
+
     func result() throws(CQLError) -> [UInt8]? { best }
 }

@@ -1,5 +1,6 @@
 import CQL
 import DataModel
+import Primitives
 
 /// `sum` and `avg`. Integer sums wrap in their own type, as in Cassandra. Integer averages truncate toward zero.
 enum NumberFold {
@@ -39,6 +40,23 @@ private final class IntegerFold<Integer: FixedWidthInteger>: MergeableAggregateS
         guard let later = later as? IntegerFold else { return }
         sum += later.sum
         count += later.count
+    }
+
+    func write(to writer: inout ByteWriter) {
+        writer.write(UInt32(clamping: count))
+        writer.write(Int64(truncatingIfNeeded: sum >> 64))
+        writer.write(UInt64(truncatingIfNeeded: sum))
+    }
+
+    func merge(from reader: inout ByteReader) throws {
+        let laterCount = Int128(try reader.readUInt32())
+        let high = Int128(try reader.readInt64())
+        let laterSum: Int128 = high << 64 | Int128(try reader.readUInt64())
+        guard laterSum.magnitude <= laterCount.magnitude << 63 else {
+            throw DecodingError.invalid(offset: reader.offset, what: "a sum that its rows cannot have")
+        }
+        sum += laterSum
+        count += laterCount
     }
 
     func result() throws(CQLError) -> [UInt8]? {

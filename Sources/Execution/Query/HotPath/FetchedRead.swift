@@ -110,6 +110,9 @@ struct ReplicaFetcher {
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         pageRequest.command.columns = nil
         pageRequest.omitsDeadRows = executor.coordination.view.messages.formats >= .liveRows
+        if executor.coordination.view.messages.formats >= .pushdown {
+            pageRequest.pushdown = Pushdown(columns: statement.fetchedColumnIDs)
+        }
         executor.coordination.rowReads.fetch(
             pending, parameters, plan, pageRequest, alive: alive, observer: read, tag: request.tag)
         return .pending

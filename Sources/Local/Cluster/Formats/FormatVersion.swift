@@ -93,7 +93,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let proposalTurns = FormatVersion(rawValue: 16)
     /// A message says whether the clocks of its sender and its receiver are skewed.
     package static let skewFlags = FormatVersion(rawValue: 16)
-
+    /// Replicas leave unselected values out of pages, and filter and aggregate their rows.
+    package static let pushdown = FormatVersion(rawValue: 16)
     /// A counter leader with a slow disk can decline an update.
     package static let decliningLeaders = FormatVersion(rawValue: 16)
 

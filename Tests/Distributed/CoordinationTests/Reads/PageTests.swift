@@ -174,6 +174,7 @@ import Testing
         var request = PageRequest(
             table: PageTests.table, command: command, nowSeconds: 12, graceStart: 3, rowLimit: 5, isDigest: true)
         request.partitionRowLimit = seed % 2 == 0 ? 2 : nil
+        request.pushdown = Pushdown(columns: seed % 3 == 0 ? nil : [2, 9], statement: seed % 4 == 0 ? [] : [1, 2])
         var writer = ByteWriter()
         request.write(to: &writer)
         let read = try PageRequest(decoding: writer.span)
