@@ -162,7 +162,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         speculation?.cancel()
         let now: UInt64 = host.time.monotonicNanoseconds
         // Failed reads say nothing about response latency.
-        if case .met = end, !collector.hasMetLaggard {
+        if case .met = end, !collector.hasMetLaggard, !round.request.isLong {
             latencies[round.request.table, default: LatencyEstimate()].add(now &- start)
         }
         try check(end, collector, level)
@@ -273,6 +273,7 @@ package final class ReadCoordinator: @unchecked Sendable {
             loop.execute { collector.fail(position, .nodeDown) }
             return
         }
+        if request.isLong { link.leaveUntimed() }
         request.write(to: &link.output)
         link.end()
     }

@@ -82,6 +82,9 @@ package struct PageRequest: Sendable, Hashable {
         page.fragments.count >= internalLimit(4 << 10, small: 1) && pushdown?.statement.isEmpty == false
     }
 
+    /// Whether it names so many partitions that its duration says nothing about the replica.
+    var isLong: Bool { further.count >= 32 }
+
     /// The command for a replica's cursor.
     package func command(for table: TableStore) -> ReadCommand {
         command.paged(rowCount: rowLimit, hasLazyRanges: clipsRanges && table.mayClipRanges)

@@ -136,6 +136,11 @@ package final class NodeReplica: Sendable {
         for index in 0...request.further.count {
             if index > 0 { part.command = request.further[index - 1] }
             if writer.isFull { break }
+            // Reading a single row never yields.
+            if index % 32 == 31 {
+                await admission.permit.yield()
+                do { try admission.checkDeadline() } catch { throw ReplicaError.storage(error) }
+            }
             if case .one(let token, _) = part.command.partitions {
                 try await fill(writer, part, on: slices.shard(of: token), trace)
             } else {

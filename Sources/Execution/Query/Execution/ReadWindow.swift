@@ -4,8 +4,10 @@ import Environment
 ///
 /// A pure value, modeled on the concurrency factor of Cassandra's range scans.
 struct ReadWindow {
-    /// The maximum number of parts in flight.
+    /// The maximum number of requests in flight.
     static var maximumCount: Int { internalLimit(32, small: 3) }
+    /// The maximum number of single rows in flight if they share requests (`RowLookups`).
+    static var maximumLookupCount: Int { internalLimit(1_024, small: 9) }
     /// The total size limit for the pages of all parts in flight.
     private static let byteLimit = 4 << 20
     private static let minimumByteLimit = 64 << 10
@@ -40,8 +42,8 @@ struct ReadWindow {
         neededCount = max(1, Int(min(0x1p62, needed.rounded(.up))))
     }
 
-    /// Returns the size limit of each page when `count` parts are in flight.
-    static func byteLimit(of count: Int) -> Int {
-        max(minimumByteLimit, byteLimit / max(4, count))
+    /// Returns the size limit of a page with some of the `count` parts that are in flight.
+    static func byteLimit(for partCount: Int = 1, of count: Int) -> Int {
+        max(minimumByteLimit, byteLimit / max(4, count) * partCount)
     }
 }

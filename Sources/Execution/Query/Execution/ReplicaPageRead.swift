@@ -10,6 +10,8 @@ import Storage
 ///     parts, in order ─▶ requested concurrently ─▶ pages, consumed in order ─▶ SelectRun
 ///                                                    └─▶ further pages of a part, one at a time
 ///
+/// The ranges of an aggregate are consumed concurrently instead, each by a reader of its own (`RangeAggregation`).
+///
 /// `Sendable` is unchecked because it is confined to its event loop.
 final class ReplicaPageRead: @unchecked Sendable {
     private let proxy: ReadProxy
@@ -18,13 +20,16 @@ final class ReplicaPageRead: @unchecked Sendable {
     private let table: CompiledTable
     private let level: Consistency
     private let trace: RequestTrace?
-    private let isReversed: Bool
     private let statement: PreparedStatement?
     private let serial: SerialRead?
     /// The largest mean size of the rows of a page. A page has at least one row, whatever its limit.
     private var rowByteCount: Int = 0
     /// The number of parts that are being read at once.
     private var concurrentCount: Int = 1
+    /// Whether a window may have more parts than requests. False once a shared request has not returned all its parts.
+    private var hasWideWindows: Bool
+    /// Set if this reads one range for another reader.
+    private let aggregation: RangeAggregation?
 
     init(_ proxy: ReadProxy, _ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) {
         self.proxy = proxy
@@ -33,9 +38,18 @@ final class ReplicaPageRead: @unchecked Sendable {
         self.table = plan.table
         self.level = context.consistency
         self.trace = context.trace
-        self.isReversed = plan.isReversed
         self.statement = context.statement
         self.serial = context.consistency.isSerial ? SerialRead(proxy: proxy, read: read, context: context) : nil
+        self.hasWideWindows = !level.isSerial && proxy.coordination.view.messages.formats >= .pushdown
+        self.aggregation = nil
+        run.tombstones.leaveChecksToReplicas()
+    }
+
+    private init(_ whole: ReplicaPageRead, into run: SelectRun, for aggregation: RangeAggregation) {
+        (proxy, read, table, level, trace) = (whole.proxy, whole.read, whole.table, whole.level, whole.trace)
+        (statement, serial, hasWideWindows) = (whole.statement, nil, false)
+        (self.run, self.aggregation) = (run, aggregation)
+        (rowByteCount, concurrentCount) = (whole.rowByteCount, whole.concurrentCount)
         run.tombstones.leaveChecksToReplicas()
     }
 
@@ -46,6 +60,8 @@ final class ReplicaPageRead: @unchecked Sendable {
         case satisfied
         /// The placement has changed or a joined read has failed. The commands remain to be read.
         case needsReplanning([ReadCommand])
+        /// Only this many parts of a wide window were read.
+        case stopped(count: Int)
     }
 
     /// A page and the limits with which it was read.
@@ -59,12 +75,17 @@ final class ReplicaPageRead: @unchecked Sendable {
         case found(SizedPage)
         case single(LoopWork<SizedPage, any Error>)
         case group(LoopWork<[PageSource], any Error>, index: Int)
+        /// The part was not in the page of its group, and too many others may be missing to request each.
+        case unread
+
+        struct NotRead: Error {}
 
         func page() async throws -> SizedPage {
             switch self {
             case .found(let page): page
             case .single(let work): try await work.value()
             case .group(let work, let index): try await work.value()[index].page()
+            case .unread: throw NotRead()
             }
         }
     }
@@ -72,6 +93,11 @@ final class ReplicaPageRead: @unchecked Sendable {
     /// Reads parts until none remain or the page is full.
     func run(_ planned: [PlacedRead]) async throws {
         if read.isOneTransaction, try await readSnapshot(planned) { return }
+        if try await readToEnd(planned) { read.isComplete = true }
+    }
+
+    /// Returns false if no more rows are needed before the last part has been read.
+    private func readToEnd(_ planned: [PlacedRead]) async throws -> Bool {
         var parts: [PlacedRead] = planned
         var window: ReadWindow
         if case .one = parts.first?.command.partitions {
@@ -85,11 +111,17 @@ final class ReplicaPageRead: @unchecked Sendable {
         while next < parts.count {
             // The table's mean says little about the rows of one statement, so a few are read first.
             let limit: Int = next == 0 && run.permit?.mayReadMegabytes == true ? 4 : parts.count
-            let count: Int = min(window.count, limit, parts.count - next, 1 + (2 << 20) / max(1, rowByteCount))
+            let rowLimit: Int = min(window.neededCount, 1 + (2 << 20) / max(1, rowByteCount))
+            let wanted: ArraySlice<PlacedRead> = parts[next...].prefix(min(rowLimit, limit))
+            var count: Int = min(window.count, wanted.count)
+            if hasWideWindows, wanted.count > count {
+                count = max(count, RowLookups.countInWindow(of: wanted, in: table, rowLimit: rowLimit))
+            }
             if parts.count > 1 { trace?.add("Reading \(count) of \(parts.count) ranges or partitions at once") }
             switch try await consume(parts[next..<(next + count)]) {
             case .needsMore: next += count
-            case .satisfied: return
+            case .stopped(let readCount): (next, count, hasWideWindows) = (next + readCount, readCount, false)
+            case .satisfied: return false
             case .needsReplanning(let unread):
                 trace?.add("The ring has changed, or a replica is failing: computing ranges to query again")
                 let endsInside: Bool = parts.last?.endsInside ?? false
@@ -98,10 +130,11 @@ final class ReplicaPageRead: @unchecked Sendable {
                 if endsInside, let last = parts.indices.last { parts[last].endsInside = true }
                 next = 0
             }
-            if run.isPageFull, next < parts.count { return }
+            if run.isPageFull, next < parts.count { return false }
+            guard count > 0 else { continue }
             window.record(completedCount: count, rows: run.rowCount, missingRowCount: run.missingRowCount)
         }
-        read.isComplete = true
+        return true
     }
 
     /// Returns false, with nothing consumed, if the parts must be read separately.
@@ -112,7 +145,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         for (index, part) in parts.enumerated() {
             run.inputByteCount = 2 * pages[index].byteCount
             switch try await consume(part, first: { SizedPage(merged: pages[index], sizing: sizing) }) {
-            case .needsMore: if run.isPageFull, index + 1 < parts.count { return true }
+            case .needsMore, .stopped: if run.isPageFull, index + 1 < parts.count { return true }
             case .satisfied: return true
             case .needsReplanning(let unread):
                 try await run(proxy.placed(unread + parts[(index + 1)...].map(\.command), of: table, level))
@@ -134,34 +167,64 @@ final class ReplicaPageRead: @unchecked Sendable {
         }
         let targetRowCount: Int = run.rowCountToFetch
         let sources: [PageSource] = start(parts, byteLimit, tombstoneCount: tombstoneCount)
-        for (offset, (part, source)) in zip(parts, sources).enumerated() {
-            let progress: Progress = try await consume(part) {
-                do {
-                    return try await source.page()
-                } catch let error as CQLError
-                    where TombstoneReport.isCause(of: error) && self.run.rowCountToFetch < targetRowCount
-                {
-                    // The tombstones may be beyond the rows that are still needed.
-                    return try await self.firstPage(part, byteLimit, tombstoneCount: self.run.tombstones.pageCount)
-                } catch let failure as CQLError where ReplicaPageRead.mayBeCongestion(failure) {
-                    // Wait for the other reads. Each reports its error when its part is consumed.
-                    for other in sources { _ = try? await other.page() }
-                    self.trace?.add("A concurrent read has failed: reading its partition or range alone")
-                    do {
-                        return try await self.firstPage(part, byteLimit, tombstoneCount: self.run.tombstones.pageCount)
-                    } catch let retryError as CQLError where ReplicaPageRead.mayBeCongestion(retryError) {
-                        throw failure
-                    }
-                }
-            }
-            switch progress {
+        let first: @Sendable (Int) async throws -> SizedPage = { [self] offset in
+            try await page(at: offset, of: sources, for: parts[parts.startIndex + offset], targetRowCount)
+        }
+        if aggregation == nil, !level.isSerial, run.permit?.hasLowPriority != true, read.canAggregateInParts(0) {
+            return try await aggregate(parts, first: first)
+        }
+        for (offset, part) in parts.enumerated() {
+            switch try await consume(part, first: { try await first(offset) }) {
             case .needsMore: continue
+            case .stopped: return .stopped(count: offset)
             case .satisfied: return .satisfied
             case .needsReplanning(let unread):
                 return .needsReplanning(unread + parts.dropFirst(offset + 1).map(\.command))
             }
         }
         return .needsMore
+    }
+
+    /// Waits for the first page of a part. If its failure may be due to the other parts, it is read again alone.
+    private func page(at offset: Int, of sources: [PageSource], for part: PlacedRead, _ targetRowCount: Int)
+        async throws -> SizedPage
+    {
+        let byteLimit: Int = ReadWindow.byteLimit(of: sources.count)
+        do {
+            return try await sources[offset].page()
+        } catch let error as CQLError where TombstoneReport.isCause(of: error) && run.rowCountToFetch < targetRowCount {
+            // The tombstones may be beyond the rows that are still needed.
+            return try await firstPage(part, byteLimit, tombstoneCount: run.tombstones.pageCount)
+        } catch let failure as CQLError where ReplicaPageRead.mayBeCongestion(failure) {
+            // Wait for the other reads. Each reports its error when its part is consumed.
+            for other in sources { _ = try? await other.page() }
+            if sources.count > ReadWindow.maximumCount, !read.deadline.hasPassed(proxy.host.time) {
+                throw PageSource.NotRead()
+            }
+            trace?.add("A concurrent read has failed: reading its partition or range alone")
+            do {
+                return try await firstPage(part, byteLimit, tombstoneCount: run.tombstones.pageCount)
+            } catch let retryError as CQLError where ReplicaPageRead.mayBeCongestion(retryError) {
+                throw failure
+            }
+        }
+    }
+
+    private func aggregate(_ parts: ArraySlice<PlacedRead>, first: @escaping @Sendable (Int) async throws -> SizedPage)
+        async throws -> Progress
+    {
+        let aggregation = RangeAggregation(parts, on: proxy)
+        trace?.add("Aggregating \(aggregation.width) ranges at once")
+        try await aggregation.merge(into: run) { [self] offset, partial in
+            let reader = ReplicaPageRead(self, into: partial, for: aggregation)
+            let progress: Progress = try await reader.consume(parts[parts.startIndex + offset]) {
+                try await first(offset)
+            }
+            guard case .needsReplanning(let unread) = progress else { return }
+            aggregation.hasReplanned = true
+            _ = try await reader.readToEnd(proxy.placed(unread, of: table, level))
+        }
+        return aggregation.hasReplanned ? .needsReplanning([]) : .needsMore
     }
 
     private func start(_ parts: ArraySlice<PlacedRead>, _ byteLimit: Int, tombstoneCount: Int) -> [PageSource] {
@@ -173,10 +236,12 @@ final class ReplicaPageRead: @unchecked Sendable {
                 let sizing: PageSizing = PageSizing(
                     run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: false)
                 let pages: [MergedPage?] = try await pages(
-                    of: group, byteLimit * group.members.count, tombstoneCount: tombstoneCount)
+                    of: group, ReadWindow.byteLimit(for: group.members.count, of: parts.count),
+                    tombstoneCount: tombstoneCount)
                 return zip(group.members, pages).map { member, page in
-                    guard let page else { return start(parts[member.index], byteLimit, tombstoneCount: tombstoneCount) }
-                    return .found(SizedPage(merged: page, sizing: sizing))
+                    if let page { return .found(SizedPage(merged: page, sizing: sizing)) }
+                    if parts.count > ReadWindow.maximumCount { return .unread }
+                    return start(parts[member.index], byteLimit, tombstoneCount: tombstoneCount)
                 }
             }
             for (index, member) in group.members.enumerated() {
@@ -265,23 +330,7 @@ final class ReplicaPageRead: @unchecked Sendable {
 
     /// Returns whether every row that the replicas counted is live on the coordinator too. A row with only dropped
     /// columns is not, nor is a hidden view row.
-    private func hasOnlyLiveRows(_ page: MergedPage) throws -> Bool { try rowCounts(page).dead == 0 }
-
-    private func rowCounts(_ page: MergedPage) throws -> (live: Int, dead: Int) {
-        let cursor: ReadCursor = page.cursor(isReversed: isReversed)
-        let slots: RowSlots = CurrentPosition(table).regulars
-        var counts: (live: Int, dead: Int) = (0, 0)
-        while true {
-            switch try cursor.step() {
-            case .end: return counts
-            case .blocked: return (counts.live, counts.dead + 1)
-            case .partition: continue
-            case .row:
-                try slots.fill(cursor.row, now: run.now)
-                if slots.isLive { counts.live += 1 } else { counts.dead += 1 }
-            }
-        }
-    }
+    private func hasOnlyLiveRows(_ page: MergedPage) throws -> Bool { try run.rowCounts(of: page).dead == 0 }
 
     /// A table restored from a snapshot does not list all its dropped columns, but their IDs stay reserved.
     private var mayHaveDroppedCells: Bool {
@@ -295,7 +344,7 @@ final class ReplicaPageRead: @unchecked Sendable {
             page.pages.count > 1 || mayHaveDroppedCells || table.views.isView,
             page.pages.contains(where: { $0.liveRowCount >= request.rowLimit })
         else { return false }
-        return try rowCounts(page).live < target
+        return try run.rowCounts(of: page).live < target
     }
 
     private func fetch(
@@ -315,6 +364,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         let targetRowCount: Int = request.rowLimit
         while true {
             try read.cancellation?.check()
+            if aggregation?.hasEnded == true { throw CancellationError() }
             let page: MergedPage = try await send(request, for: part)
             guard request.rowLimit < SelectRun.maximumInnerPageSize,
                 try isShort(page, of: request, target: targetRowCount)
@@ -387,7 +437,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                         "A replica has filtered out \(summary.rejectedRowCount) rows and aggregated "
                             + "\(summary.rowCount - summary.rejectedRowCount)")
                 }
-                let isFull: Bool = try await read.drive(page, on: proxy.loop, endsInside: endsInside)
+                let isFull: Bool = try await read.drive(run, page, on: proxy.loop, endsInside: endsInside)
                 run.tombstones.report(atLeast: reportedCount)
                 if isFull || run.isDone { return .satisfied }
                 guard let rest = rest(of: command, after: page.covered) else {
@@ -400,9 +450,14 @@ final class ReplicaPageRead: @unchecked Sendable {
                 var sizing: PageSizing = sized.sizing
                 sizing.record(rowCount: run.rowCount - earlierRowCount, skipsRest: run.canSkipRestOfPartition)
                 sized = try await self.page(
-                    part, command, sizing, ReadWindow.byteLimit(of: 1), tombstoneCount: run.tombstones.pageCount)
+                    part, command, sizing, ReadWindow.byteLimit(of: aggregation?.width ?? 1),
+                    tombstoneCount: run.tombstones.pageCount)
             }
-        } catch is PlacementMoved { return .needsReplanning([command]) }
+        } catch is PlacementMoved {
+            return .needsReplanning([command])
+        } catch is PageSource.NotRead {
+            return .stopped(count: 0)
+        }
     }
 
     /// Returns the unread remainder of a command, or nil if there is none.
@@ -414,10 +469,4 @@ final class ReplicaPageRead: @unchecked Sendable {
         if case .one = rest.partitions { return rest.slices.isEmpty ? nil : rest }
         return rest.partitions.start < rest.partitions.end ? rest : nil
     }
-}
-
-extension MergedPage {
-    var byteCount: Int { pages.reduce(0) { $0 + $1.byteCount } }
-    /// The size that the replicas have read, and would send after a digest mismatch.
-    var storedByteCount: Int { pages.reduce(0) { $0 + $1.fragments.count + $1.savedByteCount } }
 }

@@ -309,8 +309,8 @@ final class SelectRead: @unchecked Sendable {
         return false
     }
 
-    /// Returns whether a command is a range whose shards can aggregate their rows independently.
-    func canAggregateByShard(_ commandIndex: Int) -> Bool {
+    /// Returns whether a command is a range whose shards or subranges can aggregate their rows independently.
+    func canAggregateInParts(_ commandIndex: Int) -> Bool {
         guard case .range = commands[commandIndex].partitions, plan.groupColumnCount == 0, !isResuming, !endsInside
         else {
             return false

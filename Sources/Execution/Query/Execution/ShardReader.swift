@@ -242,7 +242,7 @@ final class ShardReader: @unchecked Sendable {
                 if try await readAhead(read, plan, next..<end, context.trace) { return }
                 try await read.reserveMemory(for: read.run)
                 next = end
-            } else if group.executors.count > 1, read.canAggregateByShard(next) {
+            } else if group.executors.count > 1, read.canAggregateInParts(next) {
                 try await aggregateByShard(read, plan, next, context.trace)
                 next += 1
             } else {

@@ -49,7 +49,7 @@ extension SelectRead {
     /// Consumes a page from the replicas. Returns true if the page of the result is full.
     ///
     /// - Parameter endsInside: whether the page ends inside a partition that a later one continues.
-    func drive(_ page: MergedPage, on loop: any Loop, endsInside: Bool) async throws -> Bool {
+    func drive(_ run: SelectRun, _ page: MergedPage, on loop: any Loop, endsInside: Bool) async throws -> Bool {
         let isReversed: Bool = run.plan.isReversed
         guard let summary = page.summary else {
             return try await drive(run, page.cursor(isReversed: isReversed), on: loop, endsInside: endsInside)

@@ -56,7 +56,9 @@ import Testing
         let keys = (0..<8).map(String.init).joined(separator: ", ")
         let value = String(repeating: "v", count: 1 << 20)
         for key in 0..<8 {
-            try cluster.run("UPDATE t SET n = 1, v = '\(value)' WHERE k = \(key) AND c IN (0, 1)", .all)
+            for row in 0..<2 {
+                try cluster.run("UPDATE t SET n = 1, v = '\(value)' WHERE k = \(key) AND c = \(row)", .all)
+            }
         }
         for level in [Consistency.one, .quorum] {
             for restriction in ["", "WHERE k IN (\(keys))", "WHERE k IN (\(keys)) AND c IN (0, 1)"] {
@@ -111,8 +113,9 @@ import Testing
         for key in 0..<500 { try cluster.run("UPDATE t SET a = 1, b = null WHERE k = \(key) AND c IN (\(rows))", .all) }
         let start = try cluster.own("SELECT token(k) FROM t LIMIT 1", 1)[0]
         let text = "SELECT k, count(*) FROM t WHERE token(k) >= \(start) GROUP BY k LIMIT"
-        #expect(try cluster.run("\(text) 1", .one).warnings == [])
-        #expect(try cluster.run("\(text) 30", .one).warnings.count == 1)
+        for (limit, count) in [(1, 0), (30, 1)] {
+            #expect(try cluster.run("\(text) \(limit)", .one).warnings.count { $0.contains("tombstone") } == count)
+        }
     }
 
     @Test func aRowMatchesIfOnlyTheMergeOfItsReplicasDoes() throws {
