@@ -98,7 +98,9 @@ package final class RoleChanges: RoleStatements {
 
     /// Returns a warning about nodes that may still enforce the old rules, or nil if there are none.
     private func unconfirmedNodesWarning(of committed: ClusterMetadata) async throws -> String? {
-        guard let names = try await log.unconfirmedNodes(committed, liveness) else { return nil }
+        guard let names = try await CommittedChange(metadata: committed, log: log).unconfirmedNodes(liveness) else {
+            return nil
+        }
         return
             "The change is in effect on all nodes except \(names): an unreachable node "
             + "applies the previous rules until it reaches another node"

@@ -86,11 +86,7 @@ package final class SchemaChanges: SchemaStatements {
             committed = try await log.change(
                 by: deadline, confirmsError: true, sharing: SchemaChanges.sharing(of: statement, guardrails), change)
         } catch let failure as MetadataFailure {
-            if case .tooLarge = failure {
-                throw CQLError.invalid(message: "The schema could not be changed: \(failure)")
-            }
-            if case .notPersisted(_, isDecided: true) = failure { throw CQLError.serverError(message: "\(failure)") }
-            throw CQLError.serverError(message: "The schema could not be changed: \(failure)")
+            throw SchemaChanges.error(for: failure)
         } catch let error as CQLError { throw error } catch {
             throw CQLError.serverError(message: "The schema could not be changed: \(StorageFailure.message(error))")
         }
@@ -105,12 +101,30 @@ package final class SchemaChanges: SchemaStatements {
         guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }
         var warnings: [String] = transition.warnings + SchemaChanges.optionWarnings(transition)
         warnings += try await waitForSchemaAgreement(transition, committed)
+        if !transition.droppedTables.isEmpty { warnings += try await waitForSnapshots(committed, by: deadline) }
         if case .keyspace = event.target, try await !waitForPlacement(event.keyspace, by: deadline) {
             warnings.append(
                 "The new replication of \(event.keyspace) takes effect once its data has been streamed to the new replicas. "
                     + "'nodetool ringchanges' shows the progress.")
         }
         return QueryResult(.schemaChange(event), warnings: warnings)
+    }
+
+    private static func error(for failure: MetadataFailure) -> CQLError {
+        switch failure {
+        case .tooLarge: .invalid(message: "The schema could not be changed: \(failure)")
+        case .notPersisted(_, isDecided: true): .serverError(message: "\(failure)")
+        default: .serverError(message: "The schema could not be changed: \(failure)")
+        }
+    }
+
+    private func waitForSnapshots(_ committed: ClusterMetadata, by deadline: Deadline) async throws -> [String] {
+        let change = CommittedChange(metadata: committed, log: log)
+        guard let nodes = try await change.nodesRemovingTables(by: deadline, time) else { return [] }
+        return [
+            "The drop is in effect, but the files of dropped tables are not yet saved or deleted on \(nodes). "
+                + "A snapshot is complete once its folder has a manifest.json, and the log reports any failure."
+        ]
     }
 
     /// With which others a statement may share an epoch. A table with an explicit ID records its own epoch.
@@ -130,7 +144,7 @@ package final class SchemaChanges: SchemaStatements {
     {
         let startsFeed: Bool = !transition.createdTables.isEmpty && transition.createdTables.allSatisfy(\.isChangeLog)
         guard let liveness, startsFeed || transition.dropsWritableData,
-            let nodes = try await log.unconfirmedNodes(committed, liveness)
+            let nodes = try await CommittedChange(metadata: committed, log: log).unconfirmedNodes(liveness)
         else { return [] }
         let schemaAgreement: String = "'nodetool describecluster' shows one schema version"
         return [

@@ -1,4 +1,5 @@
 package import CQL
+package import Cluster
 import Coordination
 package import DataModel
 import Environment
@@ -17,19 +18,26 @@ package actor LiveSchema {
     private let notifyClients: @Sendable (SchemaChange) -> Void
     /// Tables that storage was asked to create for a schema that is not published yet.
     private var unpublished: [UUID] = []
-    /// Dropped tables that storage may still have, in the order in which they were dropped.
-    private var droppedTableIDs: [UUID] = []
+    /// Dropped tables that storage may still have, in the order in which they were dropped. Each has the first epoch that
+    /// can have dropped it.
+    private var dropped: [(id: UUID, epoch: UInt64)] = [] {
+        didSet { removals.firstEpoch = dropped.first?.epoch ?? .max }
+    }
+    private let removals: PendingRemovals
+    /// The epoch of the schema that was applied last.
+    private var epoch: UInt64 = 0
     /// Held while one of them is removed, which is then `removingID`.
     private let removalGate = SerialGate()
     private var removingID: UUID?
 
     package init(
-        catalog: Catalog, localDatacenter: String, group: ShardGroup,
+        catalog: Catalog, localDatacenter: String, group: ShardGroup, removals: PendingRemovals = PendingRemovals(),
         notifyClients: @escaping @Sendable (SchemaChange) -> Void
     ) {
         self.catalog = catalog
         self.localDatacenter = localDatacenter
         self.group = group
+        self.removals = removals
         self.notifyClients = notifyClients
     }
 
@@ -49,7 +57,7 @@ package actor LiveSchema {
         let difference = SchemaDifference(from: catalog.schema, to: schema)
         if !difference.createdTables.isEmpty { try await group.engine.recordSchemaEpoch(shared.epoch) }
         for table in difference.createdTables {
-            if droppedTableIDs.contains(table.id) || difference.droppedTables.contains(where: { $0.id == table.id }) {
+            if isDropped(table.id) || difference.droppedTables.contains(where: { $0.id == table.id }) {
                 try await makeWay(for: table)
             }
             if !unpublished.contains(table.id) { unpublished.append(table.id) }
@@ -63,25 +71,30 @@ package actor LiveSchema {
         catalog = next
         // Tables that an earlier call created but could not publish have now been recreated or are obsolete.
         let created: Set<UUID> = Set(difference.createdTables.map(\.id))
-        let dropped: [UUID] = (difference.droppedTables.map(\.id) + unpublished).filter { !created.contains($0) }
-        droppedTableIDs += dropped
-        unpublished = []
+        let ids: [UUID] = (difference.droppedTables.map(\.id) + unpublished).filter { !created.contains($0) }
+        dropped += ids.map { (id: $0, epoch: epoch + 1) }
+        (unpublished, epoch) = ([], shared.epoch)
         for event in difference.events { notifyClients(event) }
-        return !dropped.isEmpty
+        return !ids.isEmpty
     }
+
+    private func isDropped(_ id: UUID) -> Bool { dropped.contains { $0.id == id } }
 
     /// Prepares for a table that reuses a dropped table's ID. Storage can distinguish their rows only by incarnation.
     private func makeWay(for table: TableDefinition) async throws(StorageError) {
+        // Reads wait for the new table's epoch.
+        group.engine.snapshotThrottle.suspend()
+        defer { group.engine.snapshotThrottle.resume() }
         while removingID == table.id {
             await removalGate.enter()
             removalGate.leave()
         }
         // From here on, no removal of this ID begins.
-        let wasListed: Bool = droppedTableIDs.contains(table.id)
-        droppedTableIDs.removeAll { $0 == table.id }
+        let listed: [(id: UUID, epoch: UInt64)] = dropped.filter { $0.id == table.id }
+        dropped.removeAll { $0.id == table.id }
         guard table.incarnation == 0 else { return }
         do { try await group.engine.dropTable(id: table.id) } catch {
-            if wasListed { droppedTableIDs.append(table.id) }
+            dropped = (dropped + listed).sorted { $0.epoch < $1.epoch }
             throw error
         }
     }
@@ -92,10 +105,10 @@ package actor LiveSchema {
     @discardableResult
     package func removeDroppedTables() async -> (any Error)? {
         var failure: (any Error)?
-        for id in droppedTableIDs {
+        for id in dropped.map(\.id) {
             await removalGate.enter()
             defer { removalGate.leave() }
-            guard droppedTableIDs.contains(id) else { continue }
+            guard isDropped(id) else { continue }
             removingID = id
             defer { removingID = nil }
             var isRemoved: Bool = true
@@ -103,9 +116,16 @@ package actor LiveSchema {
                 (failure, isRemoved) = (failure ?? error, false)
             }
             await group.coordination.forget([id])
-            if isRemoved { droppedTableIDs.removeAll { $0 == id } }
+            if isRemoved { dropped.removeAll { $0.id == id } }
         }
         return failure
+    }
+
+    /// Completes the snapshots of dropped tables before the node stops. The next start would not know their names and columns.
+    package func finishRemovals() async {
+        group.engine.snapshotThrottle.suspend()
+        defer { group.engine.snapshotThrottle.resume() }
+        await removeDroppedTables()
     }
 
     /// Updates the tables of keyspaces whose `durable_writes` has changed.

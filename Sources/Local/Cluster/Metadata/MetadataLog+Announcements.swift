@@ -29,15 +29,19 @@ extension MetadataLog {
         while true {
             let missing: [NodeID] = otherMembers.filter { confirmedEpochs[$0] ?? 0 < epoch }
             let awaited: [NodeID] = missing.filter(isAlive)
-            guard !awaited.isEmpty, !isStopped, host.time.monotonicNanoseconds < deadline, let last = recentEdits.last
-            else {
+            if awaited.isEmpty || recentEdits.isEmpty || isStopped || host.time.monotonicNanoseconds >= deadline {
                 return missing
             }
-            _ = await announce(last, to: awaited)?.results()
+            await requestConfirmations(of: awaited)
             if awaited.contains(where: { confirmedEpochs[$0] ?? 0 < epoch }) {
                 try await host.time.sleep(for: settings.seedInterval)
             }
         }
+    }
+
+    /// Asks members to confirm the last epoch.
+    package func requestConfirmations(of nodes: [NodeID]) async {
+        if let last = recentEdits.last { _ = await announce(last, to: nodes)?.results() }
     }
 
     private func announce(_ edit: MetadataEdit, to others: [NodeID]) -> RequestFanOut<NodeID, Void>? {
@@ -50,7 +54,9 @@ extension MetadataLog {
 
     private func sendCommit(_ body: [UInt8], of epoch: UInt64, to node: NodeID) async {
         do {
-            _ = try await messenger.request(.metadataCommit, body, to: node, timeout: settings.commitTimeout)
+            let answer: [UInt8] = try await messenger.request(
+                .metadataCommit, body, to: node, timeout: settings.commitTimeout)
+            removals.record(confirmation: answer, of: epoch, from: node)
             confirmedEpochs[node] = max(confirmedEpochs[node] ?? 0, epoch)
             silentMembers.remove(node)
         } catch {

@@ -64,9 +64,7 @@ extension MetadataLog {
         async throws -> ClusterMetadata
     {
         if let joinable = options.joinable { joinableChanges.append(joinable) }
-        let isLocked: Bool = await blocked.counting(if: options.isRequested) {
-            await lock(.propose, until: options.requestDeadline)
-        }
+        let isLocked: Bool = await lock(.propose, until: options.requestDeadline)
         joinableChanges.removeAll { $0 === options.joinable }
         var result: Result<ClusterMetadata, any Error>? = options.joinable?.result
         guard isLocked || result != nil else {
@@ -122,7 +120,7 @@ extension MetadataLog {
             }
             if edit == nil {
                 if metadata?.epoch != before.epoch { continue }
-                if !needsConfirmation { return await delivered(before, options) }
+                if !needsConfirmation { return await delivered(before) }
             } else if !options.isRequested, latecomers != nil {
                 try await waitForLatecomers(until: deadline.nanoseconds)
                 continue
@@ -138,7 +136,7 @@ extension MetadataLog {
                 options.isRequested || epoch == before.epoch
             {
                 if let bodyError { throw bodyError }
-                return await delivered(before, options)
+                return await delivered(before)
             }
             if case .preempted(let ballot) = outcome { round = max(round, ballot.round &+ 1) }
             if batch.isAmong(recentEdits, proposedEditIDs) { continue }
@@ -154,9 +152,8 @@ extension MetadataLog {
         await turns.end(with: MetadataMessages.Commit(clusterID: clusterID, edit: chosen))
     }
 
-    /// - Parameter options: given if the epoch is that of an earlier change.
-    private func delivered(_ metadata: ClusterMetadata, _ options: ChangeOptions? = nil) async -> ClusterMetadata {
-        await blocked.counting(if: options?.isRequested == true) { await waitForDelivery(metadata.epoch) }
+    private func delivered(_ metadata: ClusterMetadata) async -> ClusterMetadata {
+        await waitForDelivery(metadata.epoch)
         return metadata
     }
 

@@ -63,7 +63,7 @@ extension MetadataLog {
                 code: MetadataMessages.behind, reason: "This node has not learned the earlier metadata changes yet")
         }
         await waitForDelivery(commit.edit.epoch)
-        return []
+        return removals.confirmation(of: commit.edit.epoch)
     }
 
     private func fetch(_ message: IncomingMessage) async throws -> [UInt8] {

@@ -19,7 +19,7 @@ package actor MetadataLog {
     let settings: Settings
     let store: MetadataStore
     package nonisolated let additive: AdditiveEdits = AdditiveEdits()
-    package nonisolated let blocked = BlockedChanges()
+    package nonisolated let removals = PendingRemovals()
     nonisolated let creations = CreationRun()
     private nonisolated let published: Mutex<ClusterMetadata?> = Mutex(nil)
     /// While a background fetch is in progress, the time before which no other one starts. Otherwise 0.

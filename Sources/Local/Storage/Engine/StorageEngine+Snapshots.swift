@@ -105,6 +105,22 @@ extension StorageEngine {
         }
     }
 
+    /// Removes what a crash has left of the snapshots of dropped tables, so that nobody restores a part of their rows. A table
+    /// keeps its data until a snapshot is complete, so a later complete one has all rows of a partial one.
+    func removePartialSnapshots(ofDropped ids: [UUID]) async throws(StorageError) {
+        if ids.isEmpty { return }
+        let all: [Snapshot] = try await snapshots().filter { $0.name.hasPrefix("dropped-") && ids.contains($0.tableID) }
+        let saved: Set<UUID> = Set(all.filter { $0.createdMilliseconds / 1_000 >= openedSeconds }.map(\.tableID))
+        var partial: [Snapshot] = []
+        for snapshot in all where saved.contains(snapshot.tableID) {
+            let files: [String] = try await names(in: snapshot.folder)
+            if !files.contains(SnapshotManifest.name), !files.contains(SnapshotManifest.schemaName) {
+                partial.append(snapshot)
+            }
+        }
+        try await remove(partial)
+    }
+
     private var snapshotsFolder: String { options.dataDirectory + "/snapshots" }
 
     private func names(in folder: String) async throws(StorageError) -> [String] {
@@ -167,7 +183,9 @@ extension StorageEngine {
         } catch {
             throw StorageError(error)
         }
-        let linksPerSecond: Int? = isThrottled && snapshotThrottle > 0 ? max(1, snapshotThrottle / shards.count) : nil
+        let linksPerSecond: @Sendable () -> Int? = { [self] in
+            isThrottled ? snapshotThrottle.linksPerSecond(shardCount: shards.count) : nil
+        }
         try await onEachShard("snapshot a table") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return }
             try await shard.backups.linkFiles(of: table, into: directory, linksPerSecond: linksPerSecond)

@@ -24,8 +24,7 @@ public final class StorageEngine: Sendable {
     private let dropsInProgress = Mutex<Set<UUID>>([])
     /// Tables whose last truncation has not succeeded.
     private let unfinishedTruncations = Mutex<Set<UUID>>([])
-    /// The maximum number of snapshot links created per second; 0 for no limit.
-    private let linksPerSecond = Atomic<Int>(0)
+    package let snapshotThrottle = SnapshotThrottle()
     /// The origin recorded in the data directory.
     let origin: Mutex<DataOrigin?>
     let openedSeconds: Int64
@@ -97,7 +96,10 @@ public final class StorageEngine: Sendable {
     private func snapshotPredecessor(of definition: TableDefinition) async throws(StorageError) {
         guard definition.incarnation > 0 else { return }
         let found: [Bool] = try await fromEachShard("find a predecessor") { $0.holdsPredecessor(of: definition) }
-        if found.contains(true) { try await prepareDrop(definition.id, snapshots: true) }
+        guard found.contains(true) else { return }
+        snapshotThrottle.suspend()
+        defer { snapshotThrottle.resume() }
+        try await prepareDrop(definition.id, snapshots: true)
     }
 
     private func prepareDrop(_ id: UUID, snapshots: Bool) async throws(StorageError) {
@@ -195,11 +197,7 @@ public final class StorageEngine: Sendable {
     }
 
     /// Limits the number of snapshot links created per second (`nodetool setsnapshotthrottle`); 0 for no limit.
-    package func setSnapshotThrottle(linksPerSecond: Int) {
-        self.linksPerSecond.store(max(0, linksPerSecond), ordering: .relaxed)
-    }
-
-    var snapshotThrottle: Int { linksPerSecond.load(ordering: .relaxed) }
+    package func setSnapshotThrottle(linksPerSecond: Int) { snapshotThrottle.set(linksPerSecond: linksPerSecond) }
 
     /// Sets whether flushed SSTables are also linked into the `backups` directory (`nodetool enablebackup`).
     package func setBackups(_ isEnabled: Bool) async throws(StorageError) {

@@ -88,14 +88,15 @@ final class ShardBackups: @unchecked Sendable {
     /// Hard-links every live SSTable of a table into `directory`, which must exist. After a flush, this covers all
     /// data.
     ///
-    /// - Parameter linksPerSecond: the maximum links per second, or nil for no limit.
-    func linkFiles(of table: TableStore, into directory: String, linksPerSecond: Int? = nil) async throws(StorageError)
+    /// - Parameter linksPerSecond: returns the current maximum of links per second, or nil for no limit.
+    func linkFiles(of table: TableStore, into directory: String, linksPerSecond: @Sendable () -> Int?)
+        async throws(StorageError)
     {
         // This list retains the SSTables, so that compaction cannot delete one before it is linked.
         let files: [LiveSSTable] = table.sstables
         let unneeded: TokenRanges = table.rangeState.states.tokens { !$0.isNeeded }
         for (fileIndex, file) in files.enumerated() {
-            if let linksPerSecond, fileIndex > 0, await !host.time.tick(.seconds(1) / linksPerSecond) {
+            if fileIndex > 0, let limit = linksPerSecond(), await !host.time.tick(.seconds(1) / limit) {
                 throw .cancelled
             }
             let name: String = SnapshotFileName.of(file, shard: index)

@@ -8,6 +8,7 @@ import Logging
 import NodeCore
 import NodeRuntime
 import Primitives
+import Query
 import Storage
 import Views
 
@@ -148,6 +149,7 @@ struct SwitchRoutes: Sendable {
             await services.gossip.stop()
             await services.delivery.stop()
             await services.metadata.stop()
+            await services.schema.finishRemovals()
             await services.messages.service.stop()
             await services.backups.archiver.stop()
             operation.note("hints and memtables")
@@ -173,6 +175,7 @@ protocol SwitchServices: Sendable {
     var gossip: GossipLoop { get }
     var hints: HintStore { get }
     var delivery: HintDelivery { get }
+    var schema: LiveSchema { get }
     var clientListener: any ClientListener { get }
     var log: Logger { get }
     var staleRowsWaitReason: String? { get }

@@ -58,7 +58,6 @@ actor MetadataFollower {
     private var access: AccessRules?
     private var formats: FormatVersion?
     private let tasks: TaskSet
-    private weak var source: MetadataLog?
     private var isBusy = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
 
@@ -72,10 +71,9 @@ actor MetadataFollower {
         messages.service.postponeRequests(until: applied)
     }
 
-    func follow(_ metadata: ClusterMetadata, of source: MetadataLog?) async {
+    func follow(_ metadata: ClusterMetadata) async {
         await enter()
         defer { leave() }
-        self.source = source
         if let latest, latest.formats < metadata.formats {
             log.notice(
                 "The cluster upgraded its formats: nodes can no longer be downgraded to a release that does not support them",
@@ -107,6 +105,7 @@ actor MetadataFollower {
             access = metadata.access
         }
         var hasDropped: Bool = false
+        defer { if hasDropped { removeDroppedTables(services) } }
         do {
             if formats != metadata.formats {
                 try await services.storage.setSSTableFormat(SSTableFormat(metadata.formats))
@@ -150,7 +149,6 @@ actor MetadataFollower {
         services.gossip.publish(.schema, metadata.schema.version.description)
         services.gossip.publish(.metadataEpoch, String(metadata.epoch))
         await services.ring.follow(metadata)
-        if hasDropped { await removeDroppedTables(services) }
     }
 
     /// Another release may have accepted compaction options that this one cannot use.
@@ -168,16 +166,11 @@ actor MetadataFollower {
         }
     }
 
-    /// A DROP returns once its snapshot is taken. That can take long, though, and later versions and statements must not wait
-    /// for it. The removal then goes on by itself.
-    private func removeDroppedTables(_ services: Services) async {
+    /// Their snapshots can take long, so no version waits for them (`PendingRemovals`).
+    private func removeDroppedTables(_ services: Services) {
         tasks.start("remove dropped tables") { [tasks] in
             guard await services.schema.removeDroppedTables() != nil else { return }
             tasks.start("apply metadata again") { await self.retryWithBackoff(services) }
-        }
-        _ = try? await host.time.poll(every: .milliseconds(1), to: .milliseconds(20), within: .seconds(3_600)) {
-            !tasks.contains("remove dropped tables")
-                || source.map { $0.epoch > applied.epoch || !$0.blocked.isEmpty } ?? true
         }
     }
 

@@ -27,6 +27,7 @@ package final class Node: Sendable {
         package var gossip: GossipLoop
         package var hints: HintStore
         package var delivery: HintDelivery
+        package var schema: LiveSchema
         package var repair: NodeRepair
         var clocks: ClockSkewMonitor
         var watch: ClusterWatch

@@ -93,8 +93,9 @@ struct NodeStart {
         try await watchLogs(of: group)
         streams.yield(toClientsOf: group)
         let live = LiveSchema(
-            catalog: catalog, localDatacenter: local.dataCenter, group: group,
+            catalog: catalog, localDatacenter: local.dataCenter, group: group, removals: membership.metadata.removals,
             notifyClients: schemaChangeBroadcaster(sessions, admin))
+        shutdownSequence.add(.drops) { await live.finishRemovals() }
         let backups: BackupService = try await openBackups(membership, data, streams, repair, staging)
         await membership.follower.attach(
             MetadataFollower.Services(
@@ -111,7 +112,7 @@ struct NodeStart {
         let services = Node.Services(
             host: host, configuration: configuration, local: local, messages: membership.messages,
             metadata: membership.metadata, engine: engine, coordination: data.coordination, gossip: data.gossip,
-            hints: data.hints, delivery: data.delivery, repair: repair, clocks: clocks, watch: watch,
+            hints: data.hints, delivery: data.delivery, schema: live, repair: repair, clocks: clocks, watch: watch,
             condition: data.condition, ring: ring, streams: streams, healer: healer, views: views,
             group: group, authenticator: authenticator, statements: statements, sessions: sessions,
             clientListener: transport.makeListener(
@@ -311,9 +312,9 @@ struct NodeStart {
             settings: metadataSettings)
         shutdownSequence.add(.metadata) { await metadata.stop() }
         let follower = MetadataFollower(local, at: internode, messages, host, logs.logger("cluster"))
-        await metadata.listen { [addresses = logs.addresses, weak metadata] version in
-            addresses.follow(version.members)
-            await follower.follow(version, of: metadata)
+        await metadata.listen { [addresses = logs.addresses] in
+            addresses.follow($0.members)
+            await follower.follow($0)
         }
         messages.listen(metadata)
         let seeds = try SeedDirectory(configuration, host, logs.logger("cluster"))

@@ -6,7 +6,7 @@ final class ShutdownSequence: Sendable {
     /// shutdown. Everything that writes stops before storage.
     enum Component: Int, CaseIterable {
         case watches, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery
-        case ring, healer, streams, views, changes, metadata
+        case ring, healer, streams, views, changes, metadata, drops
         case identity, messages, archive, hints, storage, dataDirectory
     }
 

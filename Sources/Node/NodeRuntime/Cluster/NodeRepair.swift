@@ -264,6 +264,10 @@ package final class NodeRepair: Sendable {
     /// The rule that storage consults before it purges a table's tombstones.
     package var purgeRule: PurgeRule {
         { [self] definition in
+            // A dropped table compacts until its snapshot is taken, and nothing shows that other replicas have its tombstones.
+            guard currentState?.table(definition.id) != nil || SystemKeyspaceNames.isSystem(definition.keyspace) else {
+                return { _, _ in .min }
+            }
             let (rule, ranges): (TombstonePurge, ReplicaRanges) = purge(of: definition)
             return rule.start(definition.id, watermarks, in: ranges, nowSeconds: time.wallSeconds)
         }

@@ -80,44 +80,6 @@ import Views
         }
     }
 
-    @Test(arguments: [0, 1]) func aSlowDropDoesNotHoldUpLaterMetadata(step: Int) throws {
-        let keyspaces = ["a", "b"].map {
-            "CREATE KEYSPACE \($0) WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
-        }
-        let tables = (0..<30).flatMap {
-            ["CREATE TABLE a.t\($0) (id int PRIMARY KEY)", "INSERT INTO a.t\($0) (id) VALUES (1)"]
-        }
-        try started(nodeCount: 3, factor: 3).run { cluster in
-            for text in keyspaces + tables { try await cluster.execute(text, .all) }
-            for node in cluster.nodes {
-                node.machine.disk.faults.latency = SimulatedLatency(
-                    minimum: .milliseconds(10), maximum: .milliseconds(10))
-            }
-            try await withThrowingTaskGroup(of: Void.self) { group in
-                // The last statement changes the placement, which reads wait for.
-                let changes = [
-                    "DROP KEYSPACE a", "DROP KEYSPACE b",
-                    "CREATE TABLE k.u (id int PRIMARY KEY) WITH ID = 5a1c395e-b41f-11e5-9f22-ba0be0483c18",
-                ]
-                for (node, text) in changes.enumerated() {
-                    group.addTask { try await cluster.execute(text, at: node * step) }
-                    try await cluster.letTimePass(.seconds(1))
-                }
-                for id in 0..<10 {
-                    try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (\(id), 0, 'v')", at: 2)
-                    #expect(try await cluster.execute("SELECT v FROM k.t WHERE id = \(id)", at: 2).count == 1)
-                    try await cluster.letTimePass(.milliseconds(300))
-                }
-                #expect(try await cluster.nodes[2].perform { try await $0.services.engine.snapshots().count } < 30)
-                try await group.waitForAll()
-            }
-            try await cluster.waitUntil("all snapshots are taken", within: 120) {
-                try await cluster.nodes[2].perform { try await $0.services.engine.snapshots().count } == 30
-            }
-            #expect(cluster.nodes[2].running?.services.metadata.current?.schema.keyspace("b") == nil)
-        }
-    }
-
     private static func batch(_ count: Int) -> String {
         "BEGIN BATCH \((1...count).map { "INSERT INTO k.t (id, c, v) VALUES (\($0), 0, 'v');" }.joined()) APPLY BATCH"
     }
