@@ -90,12 +90,22 @@ final class ViewDelivery: @unchecked Sendable {
                     if try await rest?() == false { suspects.add(Suspect(wholeOf: batch.base)) }
                     return end()
                 }
+                let (headStart, own, others): (Awaited<Bool>, Awaited<Bool>, Awaited<Bool>) = (
+                    Awaited(), Awaited(), Awaited()
+                )
+                sender.send([batch], to: awaited) { [loop = replica.store.loop] isSent in
+                    loop.execute {
+                        headStart.finish(isSent)
+                        own.finish(isSent)
+                    }
+                }
+                // A backup's copy that arrives just before the partner's starts a sync, and the partner waits for the next.
+                await wait(for: headStart, within: .milliseconds(2))
                 // Substitutes come on top of the usual recipients, because health may change between the two sends.
-                let others: Awaited<Bool> = Awaited()
                 sender.send([batch], to: awaited == .partners ? .backups : .all) { [loop = replica.store.loop] isSent in
                     loop.execute { others.finish(isSent) }
                 }
-                _ = await sender.send([batch], to: awaited)
+                _ = await own.wait()
                 completion.finish(true)
                 _ = await others.wait()
             } catch { suspects.add(Suspect(wholeOf: batch.base)) }
