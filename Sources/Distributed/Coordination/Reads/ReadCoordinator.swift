@@ -217,16 +217,21 @@ package final class ReadCoordinator: @unchecked Sendable {
         _ policy: ReadPolicy, _ round: Round, _ alive: UInt64, _ collector: PageResponseCollector
     ) -> SpareTimer? {
         // At EACH_QUORUM, where a distant replica is always late, a spare replaces only one that is far behind.
-        guard round.level != .all, !collector.spare.isEmpty,
+        guard round.level != .all, !collector.spare.isEmpty || round.request.isScan,
             let delay = policy.speculation.delay(&latencies[round.request.table, default: LatencyEstimate()])
         else { return nil }
         // Under congestion all replicas are slow, and early retries would add to it.
         let minimum: UInt64 = node.shards[0].store.reads.isCongested ? 200_000_000 : 0
         return SpareTimer(after: .nanoseconds(Int64(clamping: max(delay, minimum))), on: loop) { [self] in
             var spares: [Int] = collector.spare
-            guard collector.end == nil,
-                let spare = collector.rule.takeSpare(from: &spares, expected: collector.responded)
-            else { return true }
+            guard collector.end == nil else { return true }
+            guard let spare = collector.rule.takeSpare(from: &spares, expected: collector.responded) else {
+                // Joined ranges often have no spare, and their times are no samples. The next scans must still learn of it.
+                for position in Positions(round.request.isScan ? collector.awaited : 0) {
+                    view.messages.examine(round.plan.set.node(at: position), for: .lateness)
+                }
+                return true
+            }
             collector.hasMetLaggard = view.ranking(alive, of: round.plan).isFarBehind(collector.awaited, spare: spare)
             guard collector.hasMetLaggard || round.level != .eachQuorum,
                 view.spares.admits(cost: policy.speculation.cost, isForLaggard: collector.hasMetLaggard)

@@ -82,6 +82,8 @@ package struct PageRequest: Sendable, Hashable {
         page.fragments.count >= internalLimit(4 << 10, small: 1) && pushdown?.statement.isEmpty == false
     }
 
+    var isScan: Bool { if case .range = command.partitions { true } else { false } }
+
     /// Whether it names so many partitions that its duration says nothing about the replica.
     var isLong: Bool { further.count >= 32 }
 
