@@ -13,7 +13,11 @@ package struct LatencyEstimate: Sendable {
 
     package init() {}
 
-    package mutating func add(_ nanoseconds: UInt64) {
+    /// - Parameter isBounded: whether it counts as at most twice the median plus 25 ms. A scan is no sample of its replica's
+    ///   health, so one that has stalled must not raise the percentile until no later stall is noticed.
+    package mutating func add(_ measured: UInt64, isBounded: Bool = false) {
+        var nanoseconds: UInt64 = measured
+        if isBounded { nanoseconds = min(measured, 2 &* (percentile(50) ?? 0) &+ 25_000_000) }
         if samples.count < LatencyEstimate.sampleCount {
             samples.append(nanoseconds)
         } else {

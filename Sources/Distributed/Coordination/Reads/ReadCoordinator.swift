@@ -163,7 +163,8 @@ package final class ReadCoordinator: @unchecked Sendable {
         let now: UInt64 = host.time.monotonicNanoseconds
         // Failed reads say nothing about response latency.
         if case .met = end, !collector.hasMetLaggard, !round.request.isLong {
-            latencies[round.request.table, default: LatencyEstimate()].add(now &- start)
+            latencies[round.request.table, default: LatencyEstimate()].add(
+                now &- start, isBounded: round.request.isScan)
         }
         try check(end, collector, level)
         invariant(rule.isMet(by: collector.responded), "a read succeeds only with responses that meet its level")
