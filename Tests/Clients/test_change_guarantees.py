@@ -467,7 +467,7 @@ def test_the_images_of_a_repeated_change_include_a_later_deletion(cluster):
     cluster.run("start", 3)
     with connect(cluster, level=ConsistencyLevel.ALL) as session:
         eventually(lambda: session.execute("DELETE FROM k.t WHERE k = 1"))
-        position = eventually(lambda: end(session, "oldest"))
+        position = end(session, "oldest")
         nodetool(cluster, "resumehandoff")
         repeated = eventually(lambda: next(row for row in rows(session, position) if row.operation == "insert"))
     assert (repeated.before, repeated.after) == ("null", "null")

@@ -233,11 +233,23 @@ package struct FeedReader {
         let start: Duration = now
         let body: [UInt8] = StatusRequest(log: log, base: base.id, time: max(latestTime, view.clock.data.agreed)).bytes
         let responses: [NodeID: [UInt8]] = await FeedResponseCollector.send(
-            .changeStatus, members.filter(view.isResponsive).map { ($0, body) },
+            .changeStatus, membersToQuery(view).map { ($0, body) },
             timeout: min(FeedReader.statusTimeout, request.timeout), quorum.node, on: quorum.shard.replica.store.loop
         ).compactMapValues { try? $0.get() }
         quorum.shard.replica.changes?.polls.share((start, responses), of: log)
         return try merge((start, responses))
+    }
+
+    /// Silence is only an estimate, which outlasts a restart or a pause. A silent node is asked if the level needs it.
+    private func membersToQuery(_ view: ClusterView) -> [NodeID] {
+        let skipped: Set<NodeID> = Set(members.filter { !view.isResponsive($0) })
+        if skipped.isEmpty { return members }
+        do {
+            try quorum.requireQuorums(of: request.tokens ?? startTokens, without: skipped)
+            return members.filter(view.isResponsive)
+        } catch {
+            return members.filter { $0 == view.local || view.liveness.isAlive($0) }
+        }
     }
 
     private var members: [NodeID] { quorum.shard.view.topology.members.filter { $0.state != .left }.map(\.id) }

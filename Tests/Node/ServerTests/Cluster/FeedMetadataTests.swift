@@ -41,6 +41,23 @@ import Testing
         }
     }
 
+    @Test func aReplicaThatHasJustRestartedIsAskedIfTheLevelNeedsIt() throws {
+        try WriteFixture.started(options: " WITH cdc = true").run { cluster in
+            cluster.nodes[2].kill()
+            for id in 0..<5 {
+                try await cluster.execute("INSERT INTO k.t (id, c) VALUES (\(id), 1)")
+                try await cluster.letTimePass(.milliseconds(100))
+            }
+            try await cluster.nodes[2].restart()
+            while try await AccessFixture.refusal({ try await cluster.execute("DELETE FROM k.t WHERE id = 1", .all) })
+                != nil
+            {
+                try await cluster.letTimePass(.milliseconds(5))
+            }
+            #expect(try await cluster.execute("SELECT key FROM changes(k.t) WHERE position = 'now'", .all).count == 1)
+        }
+    }
+
     /// Returns the `data` of the writes that were acknowledged.
     private static func write(as client: Int, until end: UInt64, _ cluster: SimulatedCluster) async throws -> [String] {
         var acknowledged: [String] = []
