@@ -122,10 +122,12 @@ package actor LiveSchema {
     }
 
     /// Completes the snapshots of dropped tables before the node stops. The next start would not know their names and columns.
-    package func finishRemovals() async {
+    ///
+    /// - Returns: the first error, or nil if all were removed.
+    package func finishRemovals() async -> (any Error)? {
         group.engine.snapshotThrottle.suspend()
         defer { group.engine.snapshotThrottle.resume() }
-        await removeDroppedTables()
+        return await removeDroppedTables()
     }
 
     /// Updates the tables of keyspaces whose `durable_writes` has changed.

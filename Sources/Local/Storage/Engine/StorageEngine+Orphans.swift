@@ -22,8 +22,6 @@ extension StorageEngine {
             if recordedOrigin == nil { try await snapshot(named: name, tables: [id]) }
             try await drop(id, snapshots: recordedOrigin != nil)
         }
-        // A failure leaves a folder that an import refuses, which must not prevent the start.
-        try? await removePartialSnapshots(ofDropped: orphans)
         return (orphans, recordedOrigin != nil)
     }
 

@@ -107,7 +107,7 @@ extension StorageEngine {
 
     /// Removes what a crash has left of the snapshots of dropped tables, so that nobody restores a part of their rows. A table
     /// keeps its data until a snapshot is complete, so a later complete one has all rows of a partial one.
-    func removePartialSnapshots(ofDropped ids: [UUID]) async throws(StorageError) {
+    package func removePartialSnapshots(ofDropped ids: [UUID]) async throws(StorageError) {
         if ids.isEmpty { return }
         let all: [Snapshot] = try await snapshots().filter { $0.name.hasPrefix("dropped-") && ids.contains($0.tableID) }
         let saved: Set<UUID> = Set(all.filter { $0.createdMilliseconds / 1_000 >= openedSeconds }.map(\.tableID))

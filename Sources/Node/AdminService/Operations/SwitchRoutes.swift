@@ -149,12 +149,17 @@ struct SwitchRoutes: Sendable {
             await services.gossip.stop()
             await services.delivery.stop()
             await services.metadata.stop()
-            await services.schema.finishRemovals()
+            let failedRemoval: (any Error)? = await services.schema.finishRemovals()
             await services.messages.service.stop()
             await services.backups.archiver.stop()
             operation.note("hints and memtables")
             await services.hints.close()
             try await services.engine.flush()
+            if let failedRemoval {
+                throw AdminFailure.unavailable(
+                    "All memtables are flushed, but a dropped table could not be saved and removed. Check the disk, and "
+                        + "then stop the node, which tries again. \(StorageFailure.message(failedRemoval))")
+            }
             draining.finish()
             services.log.notice("Drained")
             return .object([])

@@ -92,11 +92,30 @@ extension NodeStart {
         return times
     }
 
+    func finishRemovalsAtShutdown(_ schema: LiveSchema) {
+        let log: Logger = logs.logger("storage")
+        shutdownSequence.add(.drops) {
+            guard let failure = await schema.finishRemovals() else { return }
+            log.warning(
+                "A dropped table could not be removed; the next start keeps its data in a snapshot named dropped-…-unknown",
+                metadata: ["reason": "\(StorageFailure.message(failure))"])
+        }
+    }
+
+    private func removePartialSnapshots(ofDropped tables: [UUID], _ engine: StorageEngine) async {
+        do throws(StorageError) { try await engine.removePartialSnapshots(ofDropped: tables) } catch {
+            logs.logger("storage").warning(
+                "A partial snapshot of a dropped table could not be removed; delete each snapshots/dropped-… folder that has no manifest.json and no schema.cql",
+                metadata: ["reason": "\(StorageFailure.message(error))"])
+        }
+    }
+
     /// Removes the tables that were dropped while this node was down. Failures are retried at the next startup.
     private func dropOrphans(_ engine: StorageEngine, _ cluster: UUID, _ epoch: UInt64) async {
         let log: Logger = logs.logger("storage")
         do throws(StorageError) {
             let (tables, isProven): ([UUID], Bool) = try await engine.dropOrphans(cluster: cluster, schemaEpoch: epoch)
+            await removePartialSnapshots(ofDropped: tables, engine)
             for table in tables where isProven {
                 log.notice(
                     "Removed a table that was dropped while the node was down", metadata: ["table.id": "\(table)"])

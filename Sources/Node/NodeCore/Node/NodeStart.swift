@@ -95,7 +95,7 @@ struct NodeStart {
         let live = LiveSchema(
             catalog: catalog, localDatacenter: local.dataCenter, group: group, removals: membership.metadata.removals,
             notifyClients: schemaChangeBroadcaster(sessions, admin))
-        shutdownSequence.add(.drops) { await live.finishRemovals() }
+        finishRemovalsAtShutdown(live)
         let backups: BackupService = try await openBackups(membership, data, streams, repair, staging)
         await membership.follower.attach(
             MetadataFollower.Services(

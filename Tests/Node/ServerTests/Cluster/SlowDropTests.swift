@@ -1,3 +1,4 @@
+import AdminProtocol
 import CQL
 import Cluster
 import DataModel
@@ -100,6 +101,24 @@ import Testing
             if !isKilled { await cluster.nodes[2].stop() }
             try await cluster.nodes[2].restart()
             #expect(try await Self.snapshots(cluster, on: 2) == (isKilled ? ["unknown", "unknown"] : ["t0", "t1"]))
+        }
+    }
+
+    @Test(arguments: [false, true]) func aDrainCompletesTheSnapshotsOrFails(diskFails: Bool) throws {
+        try started().run { cluster in
+            try await Self.fillThrottled(cluster)
+            try await cluster.execute("DROP KEYSPACE d")
+            let node = cluster.nodes[2]
+            node.machine.disk.faults.failingPathPart = "snapshots/"
+            node.machine.disk.faults.failureProbability = diskFails ? 1 : 0
+            let report = try await AdminClient("127.0.0.1", port: 7_199, host: node.machine.host)
+                .operate("/drain", []) { _ in }
+            #expect((report.state == .done) == !diskFails)
+            #expect((report.reason?.contains("a dropped table") ?? false) == diskFails)
+            node.machine.disk.faults.failureProbability = 0
+            if diskFails { await node.stop() }
+            try await node.restart()
+            #expect(try await Self.snapshots(cluster, on: 2) == ["t0", "t1"])
         }
     }
 
