@@ -35,6 +35,8 @@ final class FeedResponseCollector: Awaited<Bool>, @unchecked Sendable {
 }
 
 extension ClusterView {
+    func isAlive(_ node: NodeID) -> Bool { node == local || liveness.isAlive(node) }
+
     /// Whether a node is worth waiting for.
     func isResponsive(_ node: NodeID) -> Bool { node == local || liveness.isAlive(node) && !messages.isSilent(node) }
 }

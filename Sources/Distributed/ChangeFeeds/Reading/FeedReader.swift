@@ -248,7 +248,7 @@ package struct FeedReader {
             try quorum.requireQuorums(of: request.tokens ?? startTokens, without: skipped)
             return members.filter(view.isResponsive)
         } catch {
-            return members.filter { $0 == view.local || view.liveness.isAlive($0) }
+            return members.filter(view.isAlive)
         }
     }
 

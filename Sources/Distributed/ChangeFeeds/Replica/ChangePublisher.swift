@@ -58,7 +58,9 @@ struct ChangePublisher {
             let (global, local): (ConsistencyRequirement, ConsistencyRequirement) = (
                 plan.writeRule(.quorum), plan.writeRule(.localQuorum)
             )
-            let responsive: UInt64 = plan.positions(where: shard.view.isResponsive)
+            var responsive: UInt64 = plan.positions(where: shard.view.isResponsive)
+            // Silence is only an estimate, which outlasts a restart or a pause.
+            if !local.isMet(by: responsive) { responsive = plan.positions(where: shard.view.isAlive) }
             let quick: UInt64 = shard.view.withoutLaggards(responsive, of: plan, under: global)
             let targets: UInt64 = attempt == 1 && local.isMet(by: quick) ? quick : responsive
             let body: [UInt8] = PublishRequest(log: log, placementEpoch: plan.placement, record: record).bytes
