@@ -105,7 +105,7 @@ extension NodeStart {
     private func removePartialSnapshots(ofDropped tables: [UUID], _ engine: StorageEngine) async {
         do throws(StorageError) { try await engine.removePartialSnapshots(ofDropped: tables) } catch {
             logs.logger("storage").warning(
-                "A partial snapshot of a dropped table could not be removed; delete each snapshots/dropped-… folder that has no manifest.json and no schema.cql",
+                "A partial snapshot of a dropped table could not be removed; delete the folder that has no manifest.json",
                 metadata: ["reason": "\(StorageFailure.message(error))"])
         }
     }

@@ -118,7 +118,9 @@ import Testing
             node.machine.disk.faults.failureProbability = 0
             if diskFails { await node.stop() }
             try await node.restart()
-            #expect(try await Self.snapshots(cluster, on: 2) == ["t0", "t1"])
+            // The failing disk could not remove its partial snapshot either.
+            #expect(
+                try await Self.snapshots(cluster, on: 2) == (diskFails ? ["t0", "t0 (partial)", "t1"] : ["t0", "t1"]))
         }
     }
 
