@@ -9,15 +9,8 @@ package import Storage
 /// least one of them has each update that met its level. The matching rows are then read normally at that level, so a
 /// stale entry on one replica only costs an extra read.
 extension ReadCoordinator {
-    /// When a search is late. Searches are far slower than reads, so the read latency estimate does not apply.
-    private static let lateSearchNanoseconds: UInt64 = 300_000_000
-
-    /// Counts a search for the `SpareBudget`, and calls `attempt` until it has sent a spare or needs none.
-    func speculateSearch(_ attempt: @escaping (_ isLate: Bool) -> Bool) -> SpareTimer {
-        view.spares.earn()
-        let late: UInt64 = host.time.monotonicNanoseconds &+ ReadCoordinator.lateSearchNanoseconds
-        return SpareTimer(on: loop) { [host] in attempt(host.time.monotonicNanoseconds >= late) }
-    }
+    /// When a search or a read of joined ranges is late. They are far slower than what the latency estimate measures.
+    static var lateNanoseconds: Int64 { 300_000_000 }
 
     /// - Parameter plan: nil to search only the local data.
     /// - Throws: `CoordinationFailure`; `PlacementMoved` if the replicas and this node both know of a newer placement.
@@ -40,10 +33,14 @@ extension ReadCoordinator {
             self.sendSearch(position, request, plan, collector, timeoutMilliseconds, trace)
         }
         for position in chosen { collector.query(position) }
-        let speculation: SpareTimer = speculateSearch { [view] isLate in
+        let read = LongRead(view, host.time)
+        defer { read.end() }
+        let speculation = SpareTimer(on: loop) { [view] in
             guard let spare = collector.nextSpare else { return true }
             let isForLaggard: Bool = view.ranking(alive, of: plan).isFarBehind(collector.awaited, spare: spare)
-            guard isLate || isForLaggard, view.spares.admits(isForLaggard: isForLaggard) else { return false }
+            guard isForLaggard || read.elapsedNanoseconds >= ReadCoordinator.lateNanoseconds,
+                read.admitsSpare(isForLaggard: isForLaggard)
+            else { return false }
             collector.querySpare(spare)
             return true
         }

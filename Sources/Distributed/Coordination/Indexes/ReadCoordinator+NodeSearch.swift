@@ -26,14 +26,14 @@ extension ReadCoordinator {
             search($0, request, collector, placement, timeoutMilliseconds, trace)
         }
         collector.query(nodes)
-        let speculation: SpareTimer = speculateSearch { [self] isLate in
+        let read = LongRead(view, host.time)
+        defer { read.end() }
+        let speculation = SpareTimer(on: loop) {
             let (spares, isForLaggard): ([NodeID], Bool) = collector.spares()
             if spares.isEmpty { return true }
-            // A search has earned one share of the budget, however many nodes it asks.
-            let cost: Int = SpareBudget.fullCost * spares.count / nodes.count
-            guard isLate || isForLaggard, view.spares.admits(cost: cost, isForLaggard: isForLaggard) else {
-                return false
-            }
+            guard isForLaggard || read.elapsedNanoseconds >= ReadCoordinator.lateNanoseconds,
+                read.admitsSpare(share: Double(spares.count) / Double(nodes.count), isForLaggard: isForLaggard)
+            else { return false }
             collector.query(spares)
             return true
         }

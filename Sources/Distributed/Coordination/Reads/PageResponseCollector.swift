@@ -45,6 +45,19 @@ final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @uncheck
 
     func markQueried(_ position: Int) { asked |= 1 << UInt64(position) }
 
+    /// Puts first a spare of a datacenter whose awaited replica is far behind it. Returns false if there is none.
+    func preferSpareForLaggard(_ ranking: ReplicaRanking) -> Bool {
+        for group in [rule.first] + rule.others where !group.isMet(by: responded) {
+            guard let index = spare.firstIndex(where: { group.members >> UInt64($0) & 1 != 0 }),
+                ranking.isFarBehind(awaited & group.members, spare: spare[index])
+            else { continue }
+            spare.insert(spare.remove(at: index), at: 0)
+            hasMetLaggard = true
+            return true
+        }
+        return false
+    }
+
     func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {

@@ -155,11 +155,14 @@ package final class ReadCoordinator: @unchecked Sendable {
         collector.replicaFailed = { [unowned self, unowned collector] in
             self.querySpare(isDigest: collector.hasData, isRetry: false, round, collector)
         }
-        view.spares.earn()
-        let speculation: SpareTimer? = speculate(policy, round, alive, collector)
+        let long: LongRead? = round.request.isScan || round.request.isLong ? LongRead(view, host.time) : nil
+        if long == nil { view.spares.earn() }
+        let first: UInt64 = collector.asked
+        let speculation: SpareTimer? = speculate(policy, round, alive, collector, long)
         let start: UInt64 = host.time.monotonicNanoseconds
         let end: PageOutcome = await self.end(of: collector, round)
         speculation?.cancel()
+        long?.end(hasSpareAnswered: collector.responded & ~first != 0)
         let now: UInt64 = host.time.monotonicNanoseconds
         // Failed reads say nothing about response latency.
         if case .met = end, !collector.hasMetLaggard, !round.request.isLong {
@@ -215,7 +218,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     private func speculate(
-        _ policy: ReadPolicy, _ round: Round, _ alive: UInt64, _ collector: PageResponseCollector
+        _ policy: ReadPolicy, _ round: Round, _ alive: UInt64, _ collector: PageResponseCollector, _ long: LongRead?
     ) -> SpareTimer? {
         // At EACH_QUORUM, where a distant replica is always late, a spare replaces only one that is far behind.
         guard round.level != .all, !collector.spare.isEmpty || round.request.isScan,
@@ -233,9 +236,16 @@ package final class ReadCoordinator: @unchecked Sendable {
                 }
                 return true
             }
-            collector.hasMetLaggard = view.ranking(alive, of: round.plan).isFarBehind(collector.awaited, spare: spare)
-            guard collector.hasMetLaggard || round.level != .eachQuorum,
-                view.spares.admits(cost: policy.speculation.cost, isForLaggard: collector.hasMetLaggard)
+            let ranking: ReplicaRanking = view.ranking(alive, of: round.plan)
+            if round.level == .eachQuorum {
+                guard collector.preferSpareForLaggard(ranking) else { return false }
+            } else {
+                collector.hasMetLaggard = ranking.isFarBehind(collector.awaited, spare: spare)
+            }
+            let (cost, isForLaggard): (Int, Bool) = (policy.speculation.cost, collector.hasMetLaggard)
+            guard
+                long?.admitsSpare(share: Double(cost) / Double(SpareBudget.fullCost), isForLaggard: isForLaggard)
+                    ?? view.spares.admits(cost: cost, isForLaggard: isForLaggard)
             else { return false }
             querySpare(isDigest: false, isRetry: true, round, collector)
             return true

@@ -138,8 +138,8 @@ final class IndexedRead: @unchecked Sendable {
         let work: @Sendable () async throws -> IndexResponse = { [self] in
             try await reader.proxy.searchIndex(search, part?.plan, plan.table, read, context)
         }
-        guard part?.separate.isEmpty == false else { return try await work() }
-        do { return try await reader.proxy.attemptJoined(read.deadline, work) } catch {
+        guard let part, !part.separate.isEmpty else { return try await work() }
+        do { return try await reader.proxy.attempt(joined: part, context.consistency, read.deadline, work) } catch {
             hasJoinedSearchFailed = true
             throw error
         }

@@ -9,8 +9,6 @@ import Storage
 ///
 /// That leaves fewer replicas to fall back on, so a failed or slow read is retried range by range.
 extension ReadProxy {
-    private static let joinedReadTimeout: Duration = .milliseconds(300)
-
     /// - Parameter parts: the parts of a single command.
     func joined(_ parts: [PlacedRead], of table: CompiledTable, _ level: Consistency) throws(CQLError) -> [PlacedRead] {
         guard parts.count > 1 else { return parts }
@@ -56,14 +54,14 @@ extension ReadProxy {
     /// Runs a request for joined ranges.
     ///
     /// - Throws: `PlacementMoved` if they have to be read separately.
-    func attemptJoined<Value: Sendable>(_ deadline: Deadline, _ work: @escaping @Sendable () async throws -> Value)
-        async throws -> Value
-    {
-        let timeout: Duration = min(ReadProxy.joinedReadTimeout, deadline.remaining(host.time) / 4)
+    func attempt<Value: Sendable>(
+        joined part: PlacedRead, _ level: Consistency, _ deadline: Deadline,
+        _ work: @escaping @Sendable () async throws -> Value
+    ) async throws -> Value {
         do {
-            if let value = try await host.within(timeout, on: loop, "read joined ranges", work) {
-                return value
-            }
+            let value: Value? = try await coordination.reads.attempt(
+                joined: part.plan, of: part.separate.map(\.plan), level, within: deadline.remaining(host.time), work)
+            if let value { return value }
         } catch let error as CQLError where !TombstoneReport.isCause(of: error) {
             // If other replicas cannot answer either, the separate reads report it.
         }

@@ -377,7 +377,7 @@ final class ReplicaPageRead: @unchecked Sendable {
 
     private func send(_ request: PageRequest, for part: PlacedRead) async throws -> MergedPage {
         if part.separate.isEmpty { return try await send(request, to: part.plan) }
-        return try await proxy.attemptJoined(read.deadline) { [self] in
+        return try await proxy.attempt(joined: part, level, read.deadline) { [self] in
             try await send(request, to: part.plan)
         }
     }

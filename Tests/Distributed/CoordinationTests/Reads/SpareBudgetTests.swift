@@ -15,6 +15,17 @@ import Testing
         #expect(spareCount(requestCount: 4_001, isForLaggard: false, shardCount: 16) == 82)
     }
 
+    @Test func longReadsPayForTheirSparesInTime() {
+        var budget = SpareBudget(shardCount: 1)
+        let count = (0..<1_000).count { _ in
+            for _ in 0..<60 { budget.earn(nanoseconds: 100_000) }
+            let hasSpare = budget.admits(nanoseconds: 25_000_000)
+            budget.earn(nanoseconds: 80_000_000, uncharged: hasSpare ? 55_000_000 : 0)
+            return hasSpare
+        }
+        #expect((20...25).contains(count))
+    }
+
     @Test func sparesForALaggardHaveNoLimit() {
         #expect(spareCount(requestCount: 4_000, isForLaggard: true) == 4_000)
     }
