@@ -43,6 +43,10 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
         return end == nil ? rule.takeSpare(from: &spare, expected: responded) : nil
     }
 
+    func spareForLaggard(_ ranking: ReplicaRanking) -> Int? {
+        ranking.spare(among: spare, forLaggardIn: awaited, responded: responded, rule)
+    }
+
     func querySpare(_ position: Int) {
         spare.removeAll { $0 == position }
         query(position)

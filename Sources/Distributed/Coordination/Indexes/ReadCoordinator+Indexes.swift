@@ -36,12 +36,12 @@ extension ReadCoordinator {
         let read = LongRead(view, host.time)
         defer { read.end() }
         let speculation = SpareTimer(on: loop) { [view] in
-            guard let spare = collector.nextSpare else { return true }
-            let isForLaggard: Bool = view.ranking(alive, of: plan).isFarBehind(collector.awaited, spare: spare)
-            guard isForLaggard || read.elapsedNanoseconds >= ReadCoordinator.lateNanoseconds,
-                read.admitsSpare(isForLaggard: isForLaggard)
-            else { return false }
-            collector.querySpare(spare)
+            guard let next = collector.nextSpare else { return true }
+            let forLaggard: Int? = collector.spareForLaggard(view.ranking(alive, of: plan))
+            // At EACH_QUORUM, the one spare must not go to a datacenter that is merely distant.
+            let isLate: Bool = level != .eachQuorum && read.elapsedNanoseconds >= ReadCoordinator.lateNanoseconds
+            guard forLaggard != nil || isLate, read.admitsSpare(isForLaggard: forLaggard != nil) else { return false }
+            collector.querySpare(forLaggard ?? next)
             return true
         }
         defer { speculation.cancel() }

@@ -47,15 +47,12 @@ final class PageResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @uncheck
 
     /// Puts first a spare of a datacenter whose awaited replica is far behind it. Returns false if there is none.
     func preferSpareForLaggard(_ ranking: ReplicaRanking) -> Bool {
-        for group in [rule.first] + rule.others where !group.isMet(by: responded) {
-            guard let index = spare.firstIndex(where: { group.members >> UInt64($0) & 1 != 0 }),
-                ranking.isFarBehind(awaited & group.members, spare: spare[index])
-            else { continue }
-            spare.insert(spare.remove(at: index), at: 0)
-            hasMetLaggard = true
-            return true
+        guard let best = ranking.spare(among: spare, forLaggardIn: awaited, responded: responded, rule) else {
+            return false
         }
-        return false
+        spare = [best] + spare.filter { $0 != best }
+        hasMetLaggard = true
+        return true
     }
 
     func waitingOperation(_ tag: UInt64) -> WaitingOperation? { end == nil ? .read : nil }

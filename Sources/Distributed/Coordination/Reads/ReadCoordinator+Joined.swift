@@ -2,7 +2,9 @@ import Cluster
 package import DataModel
 import Environment
 
-/// A read of joined ranges has no spare replica. Reading the ranges separately takes its place, under the same rules.
+/// A read of joined ranges has no spare replica, so it is given up for separate reads if a replica is far behind.
+///
+/// Lateness alone is no reason: the separate reads start over and are more, which slow but healthy replicas can least afford.
 extension ReadCoordinator {
     /// Returns nil if the caller should read the ranges separately. The work then continues unobserved.
     ///
@@ -14,11 +16,9 @@ extension ReadCoordinator {
         _ work: @escaping @Sendable () async throws -> Value
     ) async throws -> Value? {
         let outcome = Awaited<Result<Value, any Error>?>()
-        let (read, halfway): (LongRead, Deadline) = (LongRead(view, host.time), Deadline(timeout / 2, host.time))
-        let delay: Duration = min(.nanoseconds(ReadCoordinator.lateNanoseconds), timeout / 4)
+        let delay: Duration = min(.nanoseconds(ReadCoordinator.lateNanoseconds), timeout / 8)
         let timer = SpareTimer(after: delay, on: loop) { [self] in
-            let isForLaggard: Bool = separate.contains { hasLaggard(among: joined, in: $0, level) }
-            guard read.admitsSpare(isForLaggard: isForLaggard) || halfway.hasPassed(host.time) else { return false }
+            guard separate.contains(where: { hasLaggard(among: joined, in: $0, level) }) else { return false }
             outcome.finish(nil)
             return true
         }

@@ -81,6 +81,17 @@ struct ReplicaRanking {
         return Positions(awaited & candidates).contains { lag($0) >= lag(spare) &+ PeerCondition.farBehindNanoseconds }
     }
 
+    /// Returns the first spare of a datacenter that still lacks responses, and in which an awaited replica is far behind it.
+    func spare(among spares: [Int], forLaggardIn awaited: UInt64, responded: UInt64, _ rule: ConsistencyRequirement)
+        -> Int?
+    {
+        for group in [rule.first] + rule.others where !group.isMet(by: responded) {
+            guard let spare = spares.first(where: { group.members >> UInt64($0) & 1 != 0 }) else { continue }
+            if isFarBehind(awaited & group.members, spare: spare) { return spare }
+        }
+        return nil
+    }
+
     /// Whether a write that has waited so long is far behind what even the slowest candidate takes.
     func isFarBehind(after nanoseconds: UInt64) -> Bool {
         Positions(candidates).allSatisfy {

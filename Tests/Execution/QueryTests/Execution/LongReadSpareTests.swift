@@ -44,16 +44,13 @@ import Testing
         #expect(copiedCount <= 3)
     }
 
-    @Test func joinedRangesAreNotReadAgainIfAllReplicasAreSlow() throws {
+    /// A round trip takes 400 ms, so the statements have no time for a second attempt.
+    @Test(arguments: ["SELECT count(*) FROM t", "SELECT count(*) FROM t WHERE v = 1 ALLOW FILTERING"])
+    func joinedRangesAreNotReadAgainIfAllReplicasAreSlow(text: String) throws {
         let cluster = try cluster(nodes: 5)
         delay(cluster, milliseconds: 200)
-        var milliseconds: [UInt64] = []
-        for _ in 0..<8 {
-            let start = cluster.world.nowNanoseconds
-            #expect(try cluster.rows("SELECT count(*) FROM t") == ["60"])
-            milliseconds.append((cluster.world.nowNanoseconds - start) / 1_000_000)
-        }
-        // One round trip takes 400 ms, and a second attempt would end after 700.
-        #expect(milliseconds.count { $0 < 500 } >= 5, "\(milliseconds)")
+        // This opens the connections.
+        for _ in 0..<3 { try cluster.run(text) }
+        for _ in 0..<8 { #expect(try cluster.rows(text + " USING TIMEOUT 480ms") == ["60"]) }
     }
 }
