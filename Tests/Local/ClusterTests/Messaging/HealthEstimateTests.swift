@@ -40,6 +40,15 @@ import Testing
         #expect(lag(of: estimate(answers(.read, 261)), behind: estimate(answers(.write, 80))) == 100 * Self.millisecond)
     }
 
+    @Test(arguments: [false, true]) func aRequestThatHasJustBeenSentIsNoYardstick(hasHistory: Bool) {
+        var (waiting, answered, times) = (HealthEstimate(), HealthEstimate(), ResponseTimes())
+        if hasHistory { waiting.add(answers(.write, 400), at: 0) }
+        times.addWait(.write, for: 50 * Self.millisecond)
+        waiting.add(times, at: 10 * Self.second)
+        answered.add(answers(.write, 400), at: 10 * Self.second)
+        #expect(lag(of: answered, behind: waiting, atSecond: 10) == 0)
+    }
+
     @Test func aMissingAnswerCountsWithItsWait() {
         var times = ResponseTimes()
         times.addWait(.read, for: 103 * Self.millisecond)

@@ -19,8 +19,9 @@ package struct HealthEstimate: Sendable {
         private var time: UInt64 = 0
         private var latestNanoseconds: UInt64?
 
-        mutating func add(_ sample: UInt64, at now: UInt64) {
-            latestNanoseconds = sample
+        /// - Parameter isLowerBound: such a sample must not make the node the yardstick for peers that have answered.
+        mutating func add(_ sample: UInt64, isLowerBound: Bool = false, at now: UInt64) {
+            latestNanoseconds = isLowerBound ? latestNanoseconds.map { max($0, sample) } : sample
             if sample >= decayed(at: now) { (nanoseconds, time) = (sample, now) }
         }
 
@@ -75,10 +76,10 @@ package struct HealthEstimate: Sendable {
 
     package mutating func add(_ times: ResponseTimes, at now: UInt64) {
         if let mean = times.reads.nanoseconds {
-            reads.add(mean, at: now)
+            reads.add(mean, isLowerBound: times.reads.isLowerBound, at: now)
             (sampledAt, fastestNanoseconds) = (now, min(fastestNanoseconds, mean))
         }
-        if let mean = times.writes.nanoseconds { writes.add(mean, at: now) }
+        if let mean = times.writes.nanoseconds { writes.add(mean, isLowerBound: times.writes.isLowerBound, at: now) }
         // Neither a restart nor a handshake is a sign of further incidents.
         if !times.isOfNewConnection {
             worst.add(max(times.reads.nanoseconds ?? 0, times.writes.nanoseconds ?? 0), at: now)

@@ -31,6 +31,10 @@ package struct ResponseTimes: Sendable {
     package struct Mean: Sendable {
         private var count: UInt64 = 0
         private var total: UInt64 = 0
+        fileprivate var unansweredCount: UInt64 = 0
+
+        /// Whether none of its requests has been answered.
+        var isLowerBound: Bool { unansweredCount == count }
 
         var nanoseconds: UInt64? { count == 0 ? nil : total / count }
 
@@ -63,6 +67,7 @@ package struct ResponseTimes: Sendable {
     package mutating func addWait(_ kind: RequestClass, for nanoseconds: UInt64) {
         guard kind != .untimed else { return }
         if nanoseconds >= HealthEstimate.ceilingNanoseconds { hasMissingAnswer = true }
+        if kind == .read { reads.unansweredCount += 1 } else { writes.unansweredCount += 1 }
         add(kind, nanoseconds)
     }
 
