@@ -6,6 +6,8 @@ import Primitives
 struct MeasuredStatement: Sendable {
     enum Form: Sendable {
         case plain, named, oldProtocol, secondPage
+        /// The marker is a list with one int.
+        case keyList
         /// Each statement has another partition.
         case batch(BatchType, count: Int)
     }
@@ -48,6 +50,8 @@ struct MeasuredStatement: Sendable {
         "select": Self(select), "select-named": Self(select, .named), "select-v3": Self(select, .oldProtocol),
         "select-writetime": Self("SELECT v, writetime(v), ttl(v) FROM bench.one WHERE k = ?"),
         "select-json": Self("SELECT JSON v FROM bench.one WHERE k = ?"),
+        "select-timeout": Self(select + " USING TIMEOUT 5s"), "insert-timeout": Self(insert + " USING TIMEOUT 5s"),
+        "select-in-1": Self("SELECT v FROM bench.one WHERE k IN ?", .keyList),
         "select-in-10": Self("SELECT v FROM bench.one WHERE k IN (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
         "select-index": Self("SELECT k FROM bench.found WHERE g = ?"),
         "slice": Self(slice), "slice-in-5": Self(slice + " AND c IN (1, 4, 8, 9, 15)"),
@@ -87,7 +91,11 @@ struct MeasuredStatement: Sendable {
         at consistency: Consistency, to output: inout ByteWriter
     ) {
         func value(_ index: Int) -> BoundValue {
-            .bytes(withUnsafeBytes(of: Int32((number + 37 * index) % Self.partitionCount).bigEndian) { [UInt8]($0) })
+            let bytes: [UInt8] = withUnsafeBytes(of: Int32((number + 37 * index) % Self.partitionCount).bigEndian) {
+                [UInt8]($0)
+            }
+            if case .keyList = form { return .bytes([0, 0, 0, 1, 0, 0, 0, 4] + bytes) }
+            return .bytes(bytes)
         }
         var options: QueryOptions = QueryOptions(consistency: consistency)
         if case .batch(let type, let count) = form {

@@ -35,6 +35,8 @@ SCHEMA = [
     "CREATE TABLE up.locks (name int PRIMARY KEY, n int)",
     "CREATE TABLE up.left (id int PRIMARY KEY, v int)",
     "CREATE TABLE up.right (id int PRIMARY KEY, v int)",
+    "CREATE TABLE up.facts (k int, c int, tag int, n int, note text, PRIMARY KEY (k, c))",
+    "CREATE INDEX ON up.facts (tag)",
 ]
 # Releases before 1.8 can fail the logged batch that is in flight when a node stops, and the counter update that is in flight
 # when its range moves. So few such errors are accepted while a node runs the old release.
@@ -173,6 +175,36 @@ class Batches(Worker):
         return len(found[0] ^ found[1])
 
 
+class Queries(Worker):
+    """Repeats the forms of SELECT that replicas evaluate, or for which an index competes with a scan, on fixed rows."""
+
+    KEYS = range(100)
+    ROWS = range(8)
+
+    def __init__(self, session, number):
+        super().__init__(session, number)
+        update = self.prepare("UPDATE up.facts SET tag = ?, n = ?, note = ? WHERE k = ? AND c IN ?", Level.ALL)
+        for k in self.KEYS:
+            session.execute(update, (1 if k % 2 else k, k, "note" * 20, k, list(self.ROWS)))
+        self.forms = [
+            (self.prepare(text), sorted(rows)) for text, rows in (
+                ("SELECT count(*), sum(n), max(n) FROM up.facts", [(800, 8 * sum(self.KEYS), 99)]),
+                ("SELECT k, c FROM up.facts WHERE n = 7 ALLOW FILTERING", [(7, c) for c in self.ROWS]),
+                ("SELECT k, sum(n) FROM up.facts GROUP BY k", [(k, 8 * k) for k in self.KEYS]),
+                ("SELECT count(*) FROM up.facts WHERE tag = 1", [(400,)]),
+                ("SELECT k, c FROM up.facts WHERE tag = 4", [(4, c) for c in self.ROWS]),
+                ("SELECT n FROM up.facts WHERE k IN (1, 2, 3, 4) AND c = 0", [(1,), (2,), (3,), (4,)]),
+            )
+        ]
+
+    def work(self):
+        statement, wanted = self.forms[self.done % len(self.forms)]
+        found = sorted(map(tuple, self.session.execute(statement)))
+        if found != wanted:
+            self.problems.append(f"{statement.query_string} returned {found[:10]}")
+        time.sleep(0.05)
+
+
 class Upgrade:
     """A cluster whose nodes run one of two releases each."""
 
@@ -181,7 +213,7 @@ class Upgrade:
         self.cluster = MartletCluster(folder)
         self.cluster.port = PORTS[1]
         self.running = {}
-        self.workers, self.counts = [], [0] * 5
+        self.workers, self.counts = [], [0] * 6
         self.had_old_node = True
 
     def run(self, binary, *arguments, check=True):
@@ -309,7 +341,8 @@ class Upgrade:
 
     def begin(self, session):
         """Starts the clients."""
-        self.workers = [kind(session, number) for number, kind in enumerate((Rows, Rows, Counts, Locks, Batches), 1)]
+        kinds = (Rows, Rows, Counts, Locks, Batches, Queries)
+        self.workers = [kind(session, number) for number, kind in enumerate(kinds, 1)]
         for worker in self.workers:
             worker.start()
 
@@ -351,7 +384,7 @@ class Upgrade:
             elif isinstance(worker, Batches):
                 halves = worker.halves(session)
                 self.steps.check(f"{worker.done} batches", f"{halves} of them half" if halves else None)
-            else:
+            elif not isinstance(worker, Queries):
                 value = worker.value(session)
                 is_right = worker.done <= value <= worker.done + worker.unknown
                 self.steps.check(

@@ -199,7 +199,7 @@ package final class ChangeCapture: @unchecked Sendable {
         guard table.definition.isCounter, try ChangeStamper.layout(of: change.span.bytes).stamp == nil else {
             return change
         }
-        let image: StoredPartition = try await table.image(before: change)
+        let image: StoredPartition = try await .image(before: change, in: table)
         let attached: [UInt8]
         do { attached = try image.attached(to: change) } catch { throw .decoding(error) }
         let stamp: ChangeStamp = ChangeStamp(id: ChangeStamper.derivedID(of: change))

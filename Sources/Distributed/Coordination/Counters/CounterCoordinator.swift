@@ -259,7 +259,7 @@ package final class CounterCoordinator: @unchecked Sendable {
     private func beginChange(_ mutation: [UInt8], _ deltas: CounterDeltas, _ table: TableStore)
         async throws(StorageError) -> PendingChange?
     {
-        let image: StoredPartition = try await table.image(before: mutation)
+        let image: StoredPartition = try await .image(before: mutation, in: table)
         let change: [UInt8]
         do { change = try image.merged(with: deltas.image()).attached(to: mutation) } catch { throw .decoding(error) }
         return try replica.changes?.stamper.begin(change.span.bytes)

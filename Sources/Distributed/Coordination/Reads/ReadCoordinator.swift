@@ -271,7 +271,10 @@ package final class ReadCoordinator: @unchecked Sendable {
         var request: PageRequest = round.request
         request.isDigest = isDigest
         let target: NodeID = round.plan.set.node(at: position)
-        if isDigest || target == view.local { request.pushdown = nil }
+        // This node gains only by evaluating a statement on another shard.
+        let isWorthReducing: Bool =
+            target != view.local || request.spreadingToken != nil && request.pushdown?.statement.isEmpty == false
+        if isDigest || !isWorthReducing { request.pushdown = nil }
         let kind: String = isDigest ? "digest" : "data"
         guard target != view.local else {
             round.trace?.add("reading \(kind) locally")

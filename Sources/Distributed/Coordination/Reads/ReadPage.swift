@@ -84,6 +84,11 @@ package struct PageRequest: Sendable, Hashable {
 
     var isScan: Bool { if case .range = command.partitions { true } else { false } }
 
+    /// The token whose shard assembles a large page of a scan, so that concurrent pages use all shards. Nil for other reads.
+    var spreadingToken: Token? {
+        isScan && rowLimit >= internalLimit(1_000, small: 4) ? command.partitions.start.token : nil
+    }
+
     /// Whether it names so many partitions that its duration says nothing about the replica.
     var isLong: Bool { further.count >= 32 }
 

@@ -119,8 +119,14 @@ package final class NodeReplica: Sendable {
         let permit: ReadPermit = ReadPermit(reads, reads.replicas, shares: request.shares)
         defer { permit.release() }
         let deadline: UInt64 = host.time.monotonicNanoseconds + UInt64(milliseconds) * 1_000_000
-        return try await page(
-            request, trace, admission: ReplicaAdmission(permit: permit, deadline: deadline, time: host.time))
+        let admission = ReplicaAdmission(permit: permit, deadline: deadline, time: host.time)
+        guard let token = request.spreadingToken else { return try await page(request, trace, admission: admission) }
+        return try await run(on: slices.shard(of: token)) { [self] replica in
+            let whole: ReadPage = try await page(request, trace, admission: admission)
+            do throws(StorageError) { return try await replica.reduced(whole, for: request, admission) } catch {
+                throw ReplicaError.storage(error)
+            }
+        }
     }
 
     func page(_ request: PageRequest, _ trace: RequestTrace?, admission: ReplicaAdmission) async throws -> ReadPage {

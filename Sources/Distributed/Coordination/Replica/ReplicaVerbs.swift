@@ -259,6 +259,9 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
         }
         if token != nil { return pages.read(request, reply) }
+        if !reply.isTraced, let owner = request.spreadingToken.map(node.slices.shard(of:)), owner != index {
+            return messages.pass(.readRange, from: sender, body: body, reply: reply, to: owner)
+        }
         let trace: RequestTrace? = messages.trace(of: reply)
         reads.run(shares: request.shares, reply) { [self] admission in
             do {

@@ -94,10 +94,8 @@ package final class Login: @unchecked Sendable {
         self.isUnrestricted = principal.isUnrestricted
     }
 
-    /// Whether the role has a timeout of its own, or its reads must be paced on their replicas.
-    package func needsGeneralPath(isRead: Bool) -> Bool {
-        serviceLevel.timeoutMilliseconds != nil || isRead && serviceLevel.effectiveShares < ServiceLevel.fullShares
-    }
+    /// Whether the role's reads must be paced on their replicas, which the hot path cannot do.
+    package var hasLowPriority: Bool { serviceLevel.effectiveShares < ServiceLevel.fullShares }
 
     /// Returns whether the role has the permissions for a hot-path statement. Hot: runs once per request.
     @inline(__always)

@@ -82,7 +82,7 @@ extension SelectPlan {
 
 extension ShardReader {
     /// The maximum number of restrictions that are estimated, and of those joined by AND that are searched.
-    fileprivate static var choiceLimit: Int { 16 }
+    static var choiceLimit: Int { 16 }
     private static var estimateTimeoutNanoseconds: UInt64 { 500_000_000 }
 
     /// Whether all replicas can combine indexes.
@@ -110,16 +110,26 @@ extension ShardReader {
             }
         }
         if choices.count > 1 || plan.isRanked || countLimit != nil, let table = store.table(plan.table.definition.id) {
-            var search: IndexCommand = IndexCommand(index: 0, terms: [], partitions: partitions, placeLimit: 0)
-            search.combination.filterLimit = countLimit ?? internalLimit(128, small: 3)
-            search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.estimateTimeoutNanoseconds
-            let owned: TokenRanges = ownedTokens(of: plan.table)
-            for position in choices.indices.prefix(ShardReader.choiceLimit) {
-                // If the local data is corrupt, other replicas can still answer.
-                choices[position].estimate =
-                    (try? await table.estimate(choices[position].lookup, search, owned: owned)) ?? MatchEstimate()
-            }
+            let estimates: [MatchEstimate] = await estimate(
+                Array(choices.prefix(ShardReader.choiceLimit)), in: partitions, of: table,
+                owned: ownedTokens(of: plan.table), countLimit: countLimit)
+            for (position, estimate) in estimates.enumerated() { choices[position].estimate = estimate }
         }
         return shape.prefix(ShardReader.choiceLimit).compactMap { $0.relaxed { choices[$0] } }.sortedByShare
+    }
+
+    func estimate(
+        _ choices: [IndexChoice], in partitions: PartitionRange, of table: TableStore, owned: TokenRanges,
+        countLimit: Int? = nil
+    ) async -> [MatchEstimate] {
+        var search = IndexCommand(index: 0, terms: [], partitions: partitions, placeLimit: 0)
+        search.combination.filterLimit = countLimit ?? internalLimit(128, small: 3)
+        search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.estimateTimeoutNanoseconds
+        var estimates: [MatchEstimate] = []
+        for choice in choices {
+            // If the local data is corrupt, other replicas can still answer.
+            estimates.append((try? await table.estimate(choice.lookup, search, owned: owned)) ?? MatchEstimate())
+        }
+        return estimates
     }
 }

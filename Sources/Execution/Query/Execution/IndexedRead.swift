@@ -8,7 +8,7 @@ import Storage
 /// entries may be stale.
 ///
 ///     search ─▶ row keys in token order ─▶ partition reads ─▶ SelectRun applies all restrictions
-///        └────▶ too many matches: the rest is scanned
+///        └────▶ many matches: rows are scanned instead (`IndexBypass`)
 ///
 /// `Sendable` is unchecked because it is confined to its event loop.
 final class IndexedRead: @unchecked Sendable {
@@ -25,10 +25,13 @@ final class IndexedRead: @unchecked Sendable {
     /// The restrictions whose matches are listed, and those that replicas intersect them with.
     private let drivers: [IndexChoice]
     private let others: IndexChoices
+    private let bypass: IndexBypass
     private let matchesNothing: Bool
     /// The number of matches that have been read.
     private var matchCount: Int = 0
     private let namesPartitions: Bool
+    /// Whether the choice between index and scan is made after a search has found many matches.
+    private var mayBypass: Bool = false
     /// Whether a search of joined ranges has failed, so that the rest are searched separately.
     private var hasJoinedSearchFailed: Bool = false
     /// How many ranges a search of each node may span. It falls when one finds too much or fails.
@@ -42,6 +45,7 @@ final class IndexedRead: @unchecked Sendable {
         self.read = read
         self.plan = plan
         self.context = context
+        self.bypass = IndexBypass(reader: reader, read: read, choices: choices, context: context)
         (drivers, matchesNothing) = (choices[0].drivers, choices.matchesNothing)
         others =
             reader.combinesIndexes ? Array(choices.dropFirst(drivers.count == choices[0].leaves.count ? 1 : 0)) : []
@@ -54,19 +58,40 @@ final class IndexedRead: @unchecked Sendable {
             return
         }
         for command in read.commands {
-            if let parts = try reader.proxy.placedParts([command], plan, context.consistency) {
-                if try await readMatches(try reader.proxy.joined(parts, of: plan.table, context.consistency)) { return }
-            } else if try await readMatches(command, nil) {
-                return
-            }
+            if try await readAll(of: command) { return }
         }
         read.isComplete = true
     }
 
+    /// Returns true if no more rows are needed.
+    private func readAll(of whole: ReadCommand) async throws -> Bool {
+        var (command, estimate): (ReadCommand, AccessEstimate?) = (whole, nil)
+        var parts: [PlacedRead]? = try reader.proxy.placedParts([whole], plan, context.consistency)
+        // On a single node, a short search costs as little as an estimate, and usually finds everything.
+        if case .range = whole.partitions, parts != nil || !drivers.allSatisfy(\.lookup.isInRingOrder) {
+            switch try await bypass.scan(whole) {
+            case .satisfied: return true
+            case .finished: return false
+            case .declined(let rest, let found): (command, estimate) = (rest, found)
+            }
+            if command != whole { parts = try reader.proxy.placedParts([command], plan, context.consistency) }
+        } else {
+            mayBypass = true
+        }
+        guard let parts else { return try await readMatches(command, nil) }
+        let joined: [PlacedRead] = try reader.proxy.joined(parts, of: plan.table, context.consistency)
+        // A quarter more than the estimate suggests makes another round trip unlikely.
+        let neededShare: Double? = estimate.map { 1.25 * $0.share(ofMatches: read.run.missingRowCount) }
+        return try await readMatches(joined, neededShare: neededShare.map { $0 / max(0x1p-64, command.shareOfRing) })
+    }
+
     /// Reads the matches in token ranges, searching as many ranges concurrently as are expected to fill the page.
     /// Returns true if no more rows are needed.
-    private func readMatches(_ parts: [PlacedRead]) async throws -> Bool {
+    ///
+    /// - Parameter neededShare: the fraction of the ranges that is expected to fill the page, if there is an estimate.
+    private func readMatches(_ parts: [PlacedRead], neededShare: Double? = nil) async throws -> Bool {
         var window = ReadWindow(readsAllParts: !read.run.endsByCount)
+        if let neededShare { window.expect(partCount: Int((min(1, neededShare) * Double(parts.count)).rounded(.up))) }
         var remaining: ArraySlice<PlacedRead> = parts[...]
         while let first = remaining.first {
             var nextParts: ArraySlice<PlacedRead> = remaining.prefix(min(spanLimit, window.neededCount))
@@ -220,7 +245,8 @@ final class IndexedRead: @unchecked Sendable {
         let start: IndexedRowKey? = namesPartitions ? nil : command.indexStartKey
         var after: IndexedRowKey? = lastMatch
         while true {
-            let limit: Int = matchLimit(rowCountToFetch)
+            let isFirst: Bool = mayBypass && part == nil && after == nil
+            let limit: Int = matchLimit(isFirst ? 0 : rowCountToFetch)
             let search: IndexCommand = makeSearch(command.partitions, after: after ?? start, placeLimit: limit)
             let response: IndexResponse
             do {
@@ -238,6 +264,15 @@ final class IndexedRead: @unchecked Sendable {
                 return try await scan(command, after: after)
             }
             context.trace?.add("The index matched \(rowKeys.count) rows\(isComplete ? "" : " and more")")
+            if mayBypass, !isComplete,
+                let rest = rest(of: command, after: after)
+            {
+                switch try await bypass.scan(rest) {
+                case .satisfied: return true
+                case .finished: return false
+                case .declined(let later, _): if later != rest { return try await readMatches(later, part) }
+                }
+            }
             let commands: [ReadCommand] = command.rows(at: rowKeys, namesPartitions: namesPartitions)
             let isLast: Bool = isComplete || rowKeys.last.map { command.ends(before: $0) } ?? false
             if try await readRows(commands, isComplete: isLast) { return true }
@@ -258,14 +293,20 @@ final class IndexedRead: @unchecked Sendable {
 
     /// Scans the rest of a range without the index.
     private func scan(_ command: ReadCommand, after resumeKey: IndexedRowKey?) async throws -> Bool {
+        guard let rest = rest(of: command, after: resumeKey) else { return false }
+        try await reader.read([rest], endsInside: false, read, plan, context)
+        return read.run.isPageFull || read.run.isDone
+    }
+
+    /// Returns nil if nothing follows the match.
+    private func rest(of command: ReadCommand, after resumeKey: IndexedRowKey?) -> ReadCommand? {
         var rest: ReadCommand = command
         if let resumeKey {
             let row: [UInt8]? = namesPartitions || resumeKey.clustering.isEmpty ? nil : resumeKey.clustering
             rest = command.after(ReadMark(token: resumeKey.token, key: resumeKey.key, clustering: row))
         }
-        if case .range(let start, let end) = rest.partitions, start >= end { return false }
-        try await reader.read([rest], endsInside: false, read, plan, context)
-        return read.run.isPageFull || read.run.isDone
+        if case .range(let start, let end) = rest.partitions, start >= end { return nil }
+        return rest
     }
 }
 

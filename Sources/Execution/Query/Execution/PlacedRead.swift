@@ -17,6 +17,11 @@ struct PlacedRead: @unchecked Sendable {
 }
 
 extension PlacedRead {
+    /// Returns parts that each cover at most a fraction of the ring, so that several shards of a replica can work on them.
+    func divided(byShare share: Double) -> [PlacedRead] {
+        command.divided(byShare: share).map { PlacedRead(command: $0, plan: plan, separate: separate) }
+    }
+
     /// Splits a scan into parts that each have one replica set, in token order.
     static func parts(
         of command: ReadCommand, over ranges: [PlacedRange], _ plan: (ReplicaSet) -> ReplicaPlan

@@ -27,6 +27,9 @@ struct ReadWindow {
         neededCount = max(1, targetRowCount)
     }
 
+    /// Raises the first window to an estimate.
+    mutating func expect(partCount: Int) { neededCount = max(neededCount, partCount) }
+
     /// Updates the window after some parts have been read.
     ///
     /// - Parameters:

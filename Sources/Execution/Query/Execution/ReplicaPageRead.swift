@@ -223,6 +223,8 @@ final class ReplicaPageRead: @unchecked Sendable {
             guard case .needsReplanning(let unread) = progress else { return }
             aggregation.hasReplanned = true
             _ = try await reader.readToEnd(proxy.placed(unread, of: table, level))
+        } didMerge: { offset in
+            read.noteProgress(through: parts[parts.startIndex + offset].command.partitions.end.token)
         }
         return aggregation.hasReplanned ? .needsReplanning([]) : .needsMore
     }
@@ -265,7 +267,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         var request: PageRequest = table.pageRequest(commands[0], nowSeconds: run.now, rowLimit: Int(Int32.max))
         (request.byteLimit, request.tombstoneLimit) = (byteLimit, run.replicaTombstoneLimit(after: tombstoneCount))
         request.further = Array(commands.dropFirst())
-        request.pushdown = pushdown(hasManyRows: false)
+        request.pushdown = proxy.pushdown(of: nil, for: run, level)
         do {
             return try await send(request, to: group.plan).split(
                 among: commands, graceStart: request.graceStart)
@@ -273,16 +275,6 @@ final class ReplicaPageRead: @unchecked Sendable {
             // The tombstones may be beyond the rows that are needed.
             return commands.map { _ in nil }
         }
-    }
-
-    /// Returns what replicas may leave out. The liveness of a view's row, and a text's score, can depend on any cell.
-    private func pushdown(hasManyRows: Bool) -> Pushdown? {
-        guard proxy.coordination.view.messages.formats >= .pushdown, !level.isSerial, !table.views.isView,
-            run.bindings.texts == nil
-        else { return nil }
-        let pushed: PushedStatement? =
-            hasManyRows ? statement.flatMap { PushedStatement($0, for: run, in: proxy.configuration.catalog) } : nil
-        return Pushdown(columns: run.plan.fetchedColumnIDs, statement: pushed?.encoded ?? [])
     }
 
     /// A page holds at least one row regardless of its byte limit, so concurrent large rows can overflow a send queue.
@@ -360,12 +352,15 @@ final class ReplicaPageRead: @unchecked Sendable {
             byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: tombstoneCount))
         request.omitsDeadRows = !level.isSerial
         request.partitionRowLimit = sizing.partitionRowLimit
-        request.pushdown = pushdown(hasManyRows: !command.isSingleRow)
+        request.pushdown = proxy.pushdown(of: command.isSingleRow ? nil : statement, for: run, level)
         let targetRowCount: Int = request.rowLimit
         while true {
             try read.cancellation?.check()
             if aggregation?.hasEnded == true { throw CancellationError() }
             let page: MergedPage = try await send(request, for: part)
+            if page.summary == nil, request.pushdown?.statement.isEmpty == false, page.byteCount >= 4 << 10 {
+                trace?.add("No replica has filtered or aggregated this page of \(page.byteCount) bytes")
+            }
             guard request.rowLimit < SelectRun.maximumInnerPageSize,
                 try isShort(page, of: request, target: targetRowCount)
             else { return page }
@@ -440,6 +435,9 @@ final class ReplicaPageRead: @unchecked Sendable {
                 let isFull: Bool = try await read.drive(run, page, on: proxy.loop, endsInside: endsInside)
                 run.tombstones.report(atLeast: reportedCount)
                 if isFull || run.isDone { return .satisfied }
+                if aggregation == nil {
+                    read.noteProgress(through: page.covered?.token ?? command.partitions.end.token)
+                }
                 guard let rest = rest(of: command, after: page.covered) else {
                     if !part.endsInside { try run.leavePartition() }
                     return .needsMore

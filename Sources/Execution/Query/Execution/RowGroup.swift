@@ -1,6 +1,7 @@
 import CQL
 import DataModel
 import Primitives
+import Storage
 
 /// The rows that an aggregate query combines into one result row.
 ///
@@ -68,8 +69,14 @@ final class RowGroup {
             }
         }
         var (memory, heldByteCount): (AggregateMemory?, Int) = (nil, 0)
-        for (index, use) in plan.aggregates.enumerated() {
-            guard let argument = use.argument else {
+        for index in states.indices {
+            if let slot = plan.aggregates[index].smallColumn?.slot, !plan.callsUserFunctions {
+                if position.regulars.values[slot].hasValue {
+                    try states[index].add(bytes: position.regulars.bytes(slot))
+                }
+                continue
+            }
+            guard let argument = plan.aggregates[index].argument else {
                 try states[index].add(nil)
                 continue
             }
@@ -89,9 +96,33 @@ final class RowGroup {
         try share?.resize(to: heldByteCount)
     }
 
-    /// Adds rows to an open group whose aggregates are all `count(*)`.
-    func count(rows: Int) {
-        for state in states { (state as? CountState)?.count += Int64(rows) }
+    /// Adds the leading rows that need not be decoded to an open group, and returns their number.
+    ///
+    /// Hot: once per batch of a plan that `aggregatesStoredRows`.
+    func add(leading rows: UnsafeBufferPointer<RowBatch.Row>) throws(CQLError) -> Int {
+        var count: Int = 0
+        if plan.aggregates.allSatisfy({ $0.smallColumn == nil }) {
+            while count < rows.count, rows[count].body[0] == RowFlags.marker.rawValue { count &+= 1 }
+        } else {
+            while count < rows.count, var row = UniformRow(rows[count].body), row.hasMarker, row.countCells() != nil {
+                count &+= 1
+            }
+        }
+        for index in states.indices where count > 0 {
+            let state: any AggregateState = states[index]
+            guard let column = plan.aggregates[index].smallColumn?.id else {
+                (state as? CountState)?.count += Int64(count)
+                continue
+            }
+            for position in 0..<count {
+                guard var row = UniformRow(rows[position].body) else { continue }
+                while row.column < column, row.next() {}
+                if row.column == column {
+                    try state.add(bytes: UnsafeRawBufferPointer(start: row.value, count: row.valueByteCount))
+                }
+            }
+        }
+        return count
     }
 
     /// Merges the state of a group that aggregated later rows.

@@ -32,13 +32,22 @@ final class SelectRead: @unchecked Sendable {
     /// The statement's LIMIT plus its OFFSET. Each run of a hybrid search keeps more rows.
     let resultLimit: Int
     let consistency: Consistency
-    let deadline: Deadline
+    private let wholeDeadline: Deadline
+    var overtime: Overtime?
+    /// Whether an estimate has preferred a scan to an index.
+    var hasPassedOverIndex: Bool = false
     /// When a large page stops growing, so that it does not time out. Set once the page is large.
     private var pageDeadline: Deadline?
     let cancellation: ReadCancellation?
     private let host: Host
 
     var isEmpty: Bool { commands.isEmpty }
+
+    /// When the next step times out.
+    var deadline: Deadline {
+        guard let overtime, cancellation?.isUnattended == false else { return wholeDeadline }
+        return overtime.deadline(extending: wholeDeadline, host.time)
+    }
 
     /// The key of the last partition read or, before any row has been read, of the requested partition.
     var lastPartitionKey: [UInt8] {
@@ -56,7 +65,7 @@ final class SelectRead: @unchecked Sendable {
         self.consistency = context.consistency
         self.host = host
         self.cancellation = context.cancellation
-        self.deadline =
+        self.wholeDeadline =
             textRead?.deadline
             ?? Deadline(
                 plan.restrictions.namesPartitions ? timeouts.read : timeouts.range, requested: context.timeout,
@@ -92,6 +101,13 @@ final class SelectRead: @unchecked Sendable {
         for filter in plan.restrictions.filters { try filter.checkValues(bindings) }
         try plan.grouping.function?.checkMonotonic(with: bindings)
         try addCommands(slices, bindings, resuming)
+        if plan.aggregatesRange { cancellation?.percent = 0 }
+    }
+
+    /// Records that an aggregate has read all rows up to a token.
+    func noteProgress(through token: Token) {
+        guard plan.aggregatesRange, let (first, last) = scannedTokens, first <= token, first < last else { return }
+        cancellation?.percent = Int(100 * Double(token.ordinal - first.ordinal) / Double(last.ordinal - first.ordinal))
     }
 
     private func addCommands(_ slices: [ClusteringSlice], _ bindings: Bindings, _ resuming: PagingState?) throws {
@@ -188,61 +204,6 @@ final class SelectRead: @unchecked Sendable {
     }
 
     private static let smallMatchCount: Int = 128
-
-    /// The largest LIMIT of a top-k query.
-    private static let rankedLimit: Int = 1_000
-    /// The minimum number of rows that each ranking of a hybrid search contributes.
-    private static let fusedCount: Int = 100
-
-    private static func checkSorting(_ plan: SelectPlan, limit: Int, pageSize: Int) throws(CQLError) {
-        if plan.isRanked, limit > rankedLimit {
-            let kind: String = plan.annOrdering != nil ? "ANN OF" : plan.ranksText ? "BM25 OF" : "an indexed column"
-            throw .invalid(
-                message:
-                    "Use of \(kind) in an ORDER BY clause requires a LIMIT that is not "
-                    + "greater than \(rankedLimit). LIMIT was \(limit)")
-        }
-        if plan.sortsRows, !plan.isRanked, pageSize > 0, limit > pageSize {
-            throw .invalid(
-                message:
-                    "Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either "
-                    + "remove the ORDER BY or the IN and sort client side, or disable paging for this query")
-        }
-    }
-
-    private static let offsetLimit: Int = 10_000
-
-    private static func offset(_ plan: SelectPlan, _ bindings: Bindings, limit: Int) throws(CQLError) -> Int {
-        guard let value = try plan.order.offset?.evaluate(bindings) else { return 0 }
-        if case .unset = value { return 0 }
-        guard let bytes = value.bytes, bytes.count == 4, case let offset = bytes.reduce(0, { $0 << 8 | Int($1) }),
-            offset <= offsetLimit
-        else {
-            throw .invalid(message: "OFFSET must be between 0 and \(offsetLimit)")
-        }
-        // Deeper rankings would give other fused scores, so pages would overlap.
-        if plan.isHybrid, offset > 0, limit + offset > fusedCount {
-            throw .invalid(
-                message:
-                    "In a hybrid search, LIMIT plus OFFSET must be at most \(fusedCount). Use a larger LIMIT without OFFSET"
-            )
-        }
-        return offset
-    }
-
-    static func limit(_ expression: Expression?, _ bindings: Bindings) throws(CQLError) -> Int {
-        guard let expression else { return Int(Int32.max) }
-        switch try expression.evaluate(bindings) {
-        case .unset: return Int(Int32.max)
-        case .null:
-            throw .invalid(message: "Invalid null value of limit")
-        case .bytes(let bytes):
-            guard bytes.count == 4 else { throw .invalid(message: "Invalid limit value") }
-            let value = bytes.reduce(Int32(0)) { $0 << 8 | Int32($1) }
-            guard value > 0 else { throw .invalid(message: "LIMIT must be strictly positive") }
-            return Int(value)
-        }
-    }
 
     private func addPartitions(_ keys: [[UInt8]], _ slices: [ClusteringSlice], _ resuming: PagingState?) throws {
         var first = 0

@@ -2,7 +2,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// Batched row processing. The result is the same as stepping row by row, but rows that are only returned or counted
+/// Batched row processing. The result is the same as stepping row by row, but rows that are only returned or aggregated
 /// are handled in bulk.
 extension SelectRun {
     /// Consumes the cursor's next batch. Returns nil if the read continues.
@@ -57,9 +57,8 @@ extension SelectRun {
     private func consumeInBulk(_ batch: UnsafeBufferPointer<RowBatch.Row>, arePartitions: Bool) throws -> Int {
         var count = 0
         if let group {
-            guard plan.countsEveryRow, group.isOpen else { return 0 }
-            while count < batch.count, batch[count].body[0] == RowFlags.marker.rawValue { count &+= 1 }
-            group.count(rows: count)
+            guard plan.aggregatesStoredRows, group.isOpen else { return 0 }
+            count = try group.add(leading: batch)
         } else if let projection {
             let rowLimit: Int = min(missingRowCount, arePartitions ? .max : limits.remainingInPartition)
             reserve(rowCount: batch.count)

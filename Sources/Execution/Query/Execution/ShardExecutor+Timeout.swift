@@ -1,12 +1,9 @@
 package import CQL
 import Coordination
-import DataModel
-import Environment
+package import Environment
 
 /// USING TIMEOUT: a request's own limit, which replaces the configured timeouts.
 extension ShardExecutor {
-    private static var maximumTimeout: Duration { .seconds(24 * 60 * 60) }
-
     /// Returns the shortest of the statement's and the request's timeouts, or nil if there is none.
     package func requestedTimeout(
         _ statement: PreparedStatement, _ values: [TermValue], _ context: RequestContext
@@ -17,32 +14,17 @@ extension ShardExecutor {
         for expression in statement.timeouts {
             let value: TermValue = try expression.evaluate(bindings)
             if case .unset = value { continue }
-            let timeout: Duration = try ShardExecutor.timeout(value.bytes)
+            let bytes: [UInt8] = value.bytes ?? []
+            let timeout: Duration = .nanoseconds(try RequestedTimeout.nanoseconds(bytes.span.bytes))
             shortest = min(shortest ?? timeout, timeout)
         }
         return shortest
-    }
-
-    private static func timeout(_ bytes: [UInt8]?) throws(CQLError) -> Duration {
-        guard let bytes, let duration = try? CQLDuration(bytes.span.bytes) else {
-            throw .invalid(message: "Timeout value cannot be null")
-        }
-        guard duration.months == 0, duration.days == 0 else {
-            throw .invalid(message: "Timeout values cannot be expressed in days/months")
-        }
-        guard duration.nanoseconds >= 0 else { throw .invalid(message: "Timeout values must be non-negative") }
-        guard duration.nanoseconds % 1_000_000 == 0 else {
-            throw .invalid(message: "Timeout values cannot have granularity finer than milliseconds")
-        }
-        let timeout: Duration = .nanoseconds(duration.nanoseconds)
-        guard timeout <= maximumTimeout else { throw .invalid(message: "Timeout values cannot be longer than 24h") }
-        return timeout
     }
 }
 
 extension Host {
     /// The delay after the deadline before a request is abandoned, so that an error with replica counts arrives first.
-    static var timeoutGrace: Duration { .milliseconds(20) }
+    package static var timeoutGrace: Duration { .milliseconds(20) }
 
     /// Runs work whose steps have their own timeouts, such as Paxos rounds or commit log waits, and stops waiting for
     /// it after `timeout`. The work then continues, so it must observe `RequestContext.deadline`.

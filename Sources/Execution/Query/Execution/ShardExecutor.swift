@@ -6,8 +6,8 @@ package import Environment
 package import Primitives
 package import Storage
 
-/// The entry point for statements on one shard. It validates them, runs simple ones on the hot path, and passes other
-/// reads to its `ShardReader` and other writes to its `ShardWriter`.
+/// The entry point for statements on one shard. It caches and validates them. Simple ones run on its `HotPath`, other
+/// reads on its `ShardReader`, and other writes on its `ShardWriter`.
 ///
 /// `Sendable` is unchecked because it is confined to its event loop. Other callers must go through `ShardGroup.run`.
 public final class ShardExecutor: @unchecked Sendable {
@@ -24,29 +24,16 @@ public final class ShardExecutor: @unchecked Sendable {
     public let replica: ReplicaShard
     package var statements: StatementCache
     let placements: PlacementCache
-    package private(set) var readTimeoutMilliseconds: UInt32
-    private(set) var writeTimeoutMilliseconds: UInt32
     /// Statistics of the client requests on this shard.
     public var requests = RequestStatistics()
-    var timestampLimit: TimestampLimit
     /// Whether any guardrail or rate limit applies to requests. If not, requests check only this flag.
     package internal(set) var hasGuardrails: Bool = false
     /// A request is traced if a random number is below this threshold. 0 disables sampling.
     package internal(set) var traceThreshold: UInt64 = 0
-    // Reused between requests so that the hot paths allocate nothing.
     var fastStatements = FastStatements()
-    /// The cost, in cursor steps, of the slice reads since the current group of requests started running.
-    @usableFromInline var turnStepCount = 0
-    let buffers: FastBuffers
-    /// The number of hot-path writes that continue as tasks.
-    package internal(set) var writeTaskCount: Int = 0
-    /// Decides whether to split the next batch.
-    var batchSplits: PageForecast = PageForecast()
     let texts = TextStatements()
     let slices: ShardSlices
     let dataClock: DataClock
-    /// The latest timestamps that the hot path has assigned, indexed by the low bits of the partition's token.
-    var latestTimestamps = InlineArray<64, Int64>(repeating: 0)
     let time: any TimeSource
     /// The hot-path statements with their values removed, by table slot.
     var shapes: [Int: [String]] = [:]
@@ -54,6 +41,7 @@ public final class ShardExecutor: @unchecked Sendable {
     let proxy: ReadProxy
     let reader: ShardReader
     let writer: ShardWriter
+    public let hotPath: HotPath
     /// Bound by the service that runs client statements on this executor.
     package var clientServices: LateBinding<ClientServices> = LateBinding()
 
@@ -77,11 +65,7 @@ public final class ShardExecutor: @unchecked Sendable {
         self.configuration = ShardConfiguration(catalog: catalog, timeouts: limits.timeouts)
         coordination.replica.reachSchema(epoch: catalog.epoch)
         self.identifiers = TimeUUIDSource(time: host.time, entropy: host.entropy)
-        self.buffers = FastBuffers(identifiers)
         self.statements = StatementCache(byteLimit: limits.statementCacheByteCount)
-        self.readTimeoutMilliseconds = UInt32(clamping: limits.timeouts.read.clampedNanoseconds / 1_000_000)
-        self.timestampLimit = TimestampLimit(node.limits.guardrails)
-        self.writeTimeoutMilliseconds = UInt32(clamping: limits.timeouts.write.clampedNanoseconds / 1_000_000)
         self.placements = PlacementCache(coordination.view)
         self.proxy = ReadProxy(
             index: index, host: host, group: group, coordination: coordination, placements: placements,
@@ -92,6 +76,9 @@ public final class ShardExecutor: @unchecked Sendable {
         self.writer = ShardWriter(
             index: index, store: store, host: host, limits: node.limits, group: group, coordination: coordination,
             proxy: proxy, configuration: configuration, identifiers: identifiers)
+        self.hotPath = HotPath(
+            host: host, node: node, coordination: coordination, configuration: configuration, writer: writer,
+            identifiers: identifiers)
         group.coordination.transactions.sweeper.configure(limits.timeouts.paxos(requested: nil))
         coordination.paxos.keepOutcomes(for: node.limits.transactionIDRetention)
         replica.makeReduction = { [configuration] in PageReducer($0, $1, in: configuration.catalog) }
@@ -102,8 +89,7 @@ public final class ShardExecutor: @unchecked Sendable {
         configuration.timeouts = timeouts
         group.coordination.transactions.sweeper.configure(timeouts.paxos(requested: nil))
         replica.setTimeouts(write: timeouts.write, counterWrite: timeouts.counterWrite)
-        readTimeoutMilliseconds = UInt32(clamping: timeouts.read.clampedNanoseconds / 1_000_000)
-        writeTimeoutMilliseconds = UInt32(clamping: timeouts.write.clampedNanoseconds / 1_000_000)
+        hotPath.configure(timeouts)
     }
 
     /// Returns a timestamp for a write that specifies none.

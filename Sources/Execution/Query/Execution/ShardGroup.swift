@@ -16,6 +16,7 @@ public final class ShardGroup: @unchecked Sendable {
     package let coordination: NodeCoordination
     let writeMemory: WriteMemory = WriteMemory()
     let waitingWrites = WaitingWrites()
+    let overtimeSlots = Overtime.Slots()
     private let storedTraceProbability = Mutex(0.0)
 
     package init(

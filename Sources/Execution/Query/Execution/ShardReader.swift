@@ -57,6 +57,10 @@ final class ShardReader: @unchecked Sendable {
             besides: byText
         )
         try ConsistencyCheck.validateRead(context.consistency)
+        // Only a session tells the read when its client has gone.
+        if plan.aggregatesRange, context.timeout == nil, context.permit != nil, !plan.callsUserFunctions {
+            read.overtime = Overtime(stepTimeout: configuration.timeouts.range, group.overtimeSlots)
+        }
         return read
     }
 
@@ -96,12 +100,12 @@ final class ShardReader: @unchecked Sendable {
             return QueryResult(.rows(read.result(complete: true)), warnings: plan.warnings)
         }
         try await read.expect(byteCount: store.table(plan.table.definition.id)?.readReservation ?? 0)
-        read.mayScanLocalReplica = mayScanLocally && plan.isScan && context.trace == nil && store.log.failure == nil
+        read.mayScanLocalReplica = mayScanLocally && !plan.isRanked && context.trace == nil && store.log.failure == nil
         let isUnbuilt: Bool = store.table(plan.table.definition.id)?.isUnbuiltView ?? false
         let isAcrossPartitions: Bool = read.commands.count > 1 || !plan.restrictions.namesPartitions
         let placement: Placement? = plan.table.isComputed ? nil : try? proxy.placements.entry(of: plan.table).placement
         let deferredCount: Int = node.deferredTombstones.take(for: read.commands, of: plan.table)
-        defer { if plan.restrictions.allowsFiltering { noteFiltering(read, plan, context) } }
+        defer { if plan.restrictions.allowsFiltering, !read.hasPassedOverIndex { noteFiltering(read, plan, context) } }
         do {
             try await execute(read, plan, bindings, context)
             read.run.tombstones.report(atLeast: deferredCount)
@@ -221,7 +225,8 @@ final class ShardReader: @unchecked Sendable {
     /// Reads one page of stored rows.
     private func readStored(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws {
         let placed: [PlacedRead]? = try proxy.placedParts(read.commands, plan, context.consistency)
-        if let placed, read.mayScanLocalReplica {
+        read.scansLocalReplica = false
+        if let placed, read.mayScanLocalReplica, case .range? = read.commands.first?.partitions {
             read.scansLocalReplica = placed.allSatisfy {
                 $0.plan.canReadLocally(at: context.consistency)
                     && !proxy.coordination.view.readsElsewhere($0.plan, at: context.consistency)
@@ -229,13 +234,25 @@ final class ShardReader: @unchecked Sendable {
         }
         if var parts = placed, !read.scansLocalReplica {
             if read.commands.count == 1 { parts = try proxy.joined(parts, of: plan.table, context.consistency) }
+            if read.commands.count == 1, read.canAggregateInParts(0), let density = density(of: plan) {
+                parts = parts.flatMap {
+                    $0.divided(byShare: density.share(ofRows: internalLimit(100_000, small: 7), orBytes: 16 << 20))
+                }
+            }
             if read.endsInside, let last = parts.indices.last { parts[last].endsInside = true }
             return try await ReplicaPageRead(proxy, read, plan, context).run(parts)
         }
         context.trace?.addRead(read.commands, of: plan.table)
         defer { context.trace?.addRows(live: read.run.rowCount, tombstones: read.run.tombstoneCount) }
+        if plan.aggregatesRange, read.commands.count == 1, let density = density(of: plan) {
+            // A cursor keeps its memtables and SSTables from being freed, and progress is known only between slices.
+            let (rows, bytes): (Int, Int) = (internalLimit(1 << 20, small: 5), 8 << 20)
+            let share: Double = density.share(ofRows: rows * group.slices.count, orBytes: bytes * group.slices.count)
+            read.setCommands(read.commands[0].divided(byShare: share), endsInside: read.endsInside)
+        }
         var next = 0
         while next < read.commands.count {
+            read.noteProgress(through: read.commands[next].partitions.start.token)
             if group.executors.count > 1, read.canReadAhead(from: next) {
                 let end: Int = min(read.readAheadEnd, next + window(from: next, of: read, plan))
                 context.trace?.add("Reading \(end - next) partitions")
@@ -255,6 +272,9 @@ final class ShardReader: @unchecked Sendable {
         }
         read.isComplete = true
     }
+
+    /// Estimates the size of a table in the whole ring.
+    func density(of plan: SelectPlan) -> TableDensity? { store.table(plan.table.definition.id).map(TableDensity.init) }
 
     /// Returns how many partitions to read at once. Single rows that the page needs come in enough to be worth a visit
     /// to each shard.

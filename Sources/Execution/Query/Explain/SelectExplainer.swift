@@ -28,12 +28,10 @@ struct SelectExplainer {
             depth += 1
         }
         try await addTerms(plan, read, context, depth, to: &explanation)
-        if let first = read.commands.first?.partitions, !plan.table.isComputed,
-            plan.mayUseIndex(for: read)
-        {
+        if let first = read.commands.first, !plan.table.isComputed, plan.mayUseIndex(for: read) {
             depth = try await addIndexes(read, context, first, depth, to: &explanation)
         }
-        try addReads(read, explained, context.consistency, depth, to: &explanation)
+        try addReads(read, explained, context, depth, to: &explanation)
         if explained.statement.isAnalyze {
             try await addRun(explained, values, context, to: &explanation)
         }
@@ -74,17 +72,28 @@ struct SelectExplainer {
 
     /// Adds the indexes that the first search combines. Returns the next depth.
     private func addIndexes(
-        _ read: SelectRead, _ context: RequestContext, _ partitions: PartitionRange, _ depth: Int,
+        _ read: SelectRead, _ context: RequestContext, _ command: ReadCommand, _ depth: Int,
         to explanation: inout Explanation
     ) async throws -> Int {
         let plan: SelectPlan = read.run.plan
-        let choices: IndexChoices = try await reader.indexChoices(plan, read.run.bindings, partitions, countLimit: 500)
+        let choices: IndexChoices = try await reader.indexChoices(
+            plan, read.run.bindings, command.partitions, countLimit: 500)
         var depth: Int = depth
         if let ordering = plan.annOrdering, !plan.restrictions.namesPartitions {
             explanation.add(.init(depth: depth, name: "ANN index search", detail: ordering.index.definition.name))
             depth += 1
         }
         if choices.isEmpty { return depth }
+        if !plan.isRanked,
+            let estimate = await IndexBypass(reader: reader, read: read, choices: choices, context: context).estimate(
+                command),
+            estimate.isSignificant
+        {
+            explanation.add(SelectExplainer.step(for: estimate, at: depth))
+            read.hasPassedOverIndex = estimate.prefersScan
+            depth += 1
+            if estimate.prefersScan { return depth }
+        }
         let lookups: [IndexLookup] =
             plan.isRanked
             ? CandidateSearch(reader: reader, read: read, plan: plan, context: context, choices: choices).firstLookups
@@ -110,8 +119,20 @@ struct SelectExplainer {
         return depth + 1
     }
 
+    private static func step(for estimate: AccessEstimate, at depth: Int) -> Explanation.Step {
+        let (cheaper, dearer): (Double, Double) = (
+            min(estimate.scanCost, estimate.indexCost), max(estimate.scanCost, estimate.indexCost)
+        )
+        let tenths = Int(min(1e15, 10 * dearer / max(1, cheaper)))
+        return Explanation.Step(
+            depth: depth, name: estimate.prefersScan ? "Choose the scan" : "Choose the index",
+            detail: "about \(Int(estimate.matchCount)) of \(Int(estimate.rowCount)) rows match; "
+                + "\(estimate.prefersScan ? "the index" : "a scan") would cost \(tenths / 10).\(tenths % 10) times as much",
+            rowCount: Int(estimate.matchCount))
+    }
+
     private func addReads(
-        _ read: SelectRead, _ explained: ExplainedSelect, _ level: Consistency, _ depth: Int,
+        _ read: SelectRead, _ explained: ExplainedSelect, _ context: RequestContext, _ depth: Int,
         to explanation: inout Explanation
     ) throws {
         let plan: SelectPlan = explained.plan
@@ -135,7 +156,7 @@ struct SelectExplainer {
             step.name = isRow ? (count == 1 ? "Read a row" : "Read \(count) rows") : "Read from \(count) partitions"
             if !isRow, count == 1 { step.name = "Read from a partition" }
             step.detail = keys
-        } else if !plan.indexes.isEmpty || plan.isRanked {
+        } else if !plan.indexes.isEmpty && !read.hasPassedOverIndex || plan.isRanked {
             step.name = "Read matching rows"
             (step.rowCount, step.byteCount) = (nil, nil)
             step.detail = keys
@@ -144,7 +165,26 @@ struct SelectExplainer {
             step.detail = keys.isEmpty ? "full table scan" : keys
         }
         explanation.add(step)
-        try addReplicas(read, plan, level, depth + 1, to: &explanation)
+        if case .range = first.partitions, plan.isScan || read.hasPassedOverIndex {
+            try addPushdown(read, context, depth + 1, to: &explanation)
+        }
+        try addReplicas(read, plan, context.consistency, depth + 1, to: &explanation)
+    }
+
+    /// Adds what the replicas of a scan evaluate before they send their rows.
+    private func addPushdown(
+        _ read: SelectRead, _ context: RequestContext, _ depth: Int, to explanation: inout Explanation
+    ) throws {
+        let (run, level): (SelectRun, Consistency) = (read.run, context.consistency)
+        guard let encoded = reader.proxy.pushdown(of: context.statement, for: run, level)?.statement, !encoded.isEmpty,
+            try reader.proxy.placedParts(read.commands, run.plan, level) != nil
+        else { return }
+        let work: [String?] = [
+            run.plan.restrictions.filters.isEmpty ? nil : "the filter",
+            try PushedStatement(decoding: encoded).aggregates ? "partial aggregates" : nil,
+        ]
+        explanation.add(
+            .init(depth: depth, name: "On the replicas", detail: work.compactMap(\.self).joined(separator: " and ")))
     }
 
     /// Adds one step for each distinct replica set.

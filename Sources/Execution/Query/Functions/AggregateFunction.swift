@@ -28,7 +28,13 @@ package struct AggregateFunction: Sendable {
 package protocol AggregateState: AnyObject {
     /// Adds a row's value. Null values are not added, but `count(*)` receives nil for every row.
     func add(_ value: [UInt8]?) throws(CQLError)
+    /// Like `add(_:)`, for bytes that are valid only during the call.
+    func add(bytes: UnsafeRawBufferPointer) throws(CQLError)
     func result() throws(CQLError) -> [UInt8]?
+}
+
+extension AggregateState {
+    package func add(bytes: UnsafeRawBufferPointer) throws(CQLError) { try add([UInt8](bytes)) }
 }
 
 /// An aggregate whose partial states can be merged without changing the result. Aggregates that round cannot.

@@ -53,6 +53,7 @@ final class CountState: MergeableAggregateState {
     var count: Int64 = 0
 
     func add(_ value: [UInt8]?) throws(CQLError) { count &+= 1 }
+    func add(bytes: UnsafeRawBufferPointer) { count &+= 1 }
     func merge(_ later: any AggregateState) { count += (later as? CountState)?.count ?? 0 }
     func write(to writer: inout ByteWriter) { writer.write(count) }
     func merge(from reader: inout ByteReader) throws { count &+= try reader.readInt64() }
@@ -70,13 +71,17 @@ private final class MinMaxState: MergeableAggregateState {
     }
 
     func add(_ value: [UInt8]?) throws(CQLError) {
-        guard let value else { return }
-        guard let best else {
-            self.best = value
-            return
-        }
-        let order: Int = form.order(value.span.bytes, best.span.bytes)
-        if isMaximum ? order > 0 : order < 0 { self.best = value }
+        if let value, improves(value.span.bytes) { best = value }
+    }
+
+    func add(bytes: UnsafeRawBufferPointer) {
+        if improves(bytes.bytes) { best = [UInt8](bytes) }
+    }
+
+    private func improves(_ value: RawSpan) -> Bool {
+        guard let best else { return true }
+        let order: Int = form.order(value, best.span.bytes)
+        return isMaximum ? order > 0 : order < 0
     }
 
     func merge(_ later: any AggregateState) throws(CQLError) { try add(try later.result()) }

@@ -7,10 +7,10 @@ enum NumberFold {
     /// Returns nil for a non-numeric type.
     static func factory(_ type: CQLType, isAverage: Bool) -> (@Sendable () -> any AggregateState)? {
         switch type {
-        case .tinyint: return { IntegerFold<Int8>(isAverage: isAverage) }
-        case .smallint: return { IntegerFold<Int16>(isAverage: isAverage) }
-        case .int: return { IntegerFold<Int32>(isAverage: isAverage) }
-        case .bigint, .counter: return { IntegerFold<Int64>(isAverage: isAverage) }
+        case .tinyint: return { IntegerFold(byteCount: 1, isAverage: isAverage) }
+        case .smallint: return { IntegerFold(byteCount: 2, isAverage: isAverage) }
+        case .int: return { IntegerFold(byteCount: 4, isAverage: isAverage) }
+        case .bigint, .counter: return { IntegerFold(byteCount: 8, isAverage: isAverage) }
         case .float, .double: return { FloatFold(type, isAverage: isAverage) }
         case .varint: return { VarintFold(isAverage: isAverage) }
         case .decimal: return { DecimalFold(isAverage: isAverage) }
@@ -19,19 +19,22 @@ enum NumberFold {
     }
 }
 
-private final class IntegerFold<Integer: FixedWidthInteger>: MergeableAggregateState {
+private final class IntegerFold: MergeableAggregateState {
+    private let byteCount: Int
     private let isAverage: Bool
     private var sum: Int128 = 0
     private var count: Int128 = 0
 
-    init(isAverage: Bool) {
-        self.isAverage = isAverage
+    init(byteCount: Int, isAverage: Bool) {
+        (self.byteCount, self.isAverage) = (byteCount, isAverage)
     }
 
-    func add(_ value: [UInt8]?) throws(CQLError) {
-        guard let value, value.count == Integer.bitWidth / 8 else { return }
-        var number: Integer = 0
-        for byte in value { number = number << 8 | Integer(truncatingIfNeeded: byte) }
+    func add(_ value: [UInt8]?) throws(CQLError) { value?.withUnsafeBytes { add(bytes: $0) } }
+
+    func add(bytes: UnsafeRawBufferPointer) {
+        guard bytes.count == byteCount else { return }
+        var number = Int64(Int8(bitPattern: bytes[0]))
+        for index in 1..<byteCount { number = number << 8 | Int64(bytes[index]) }
         sum += Int128(number)
         count += 1
     }
@@ -60,14 +63,14 @@ private final class IntegerFold<Integer: FixedWidthInteger>: MergeableAggregateS
     }
 
     func result() throws(CQLError) -> [UInt8]? {
-        let number = Integer(truncatingIfNeeded: isAverage ? (count == 0 ? 0 : sum / count) : sum)
-        return withUnsafeBytes(of: number.bigEndian) { [UInt8]($0) }
+        let number = Int64(truncatingIfNeeded: isAverage ? (count == 0 ? 0 : sum / count) : sum)
+        return withUnsafeBytes(of: number.bigEndian) { [UInt8]($0.suffix(byteCount)) }
     }
 }
 
 /// Sums with a running correction for rounding error (Kahan summation).
 private final class FloatFold: AggregateState {
-    private let type: CQLType
+    private let isDouble: Bool
     private let isAverage: Bool
     private var sum: Double = 0
     private var correction: Double = 0
@@ -79,12 +82,20 @@ private final class FloatFold: AggregateState {
     private static let scale: Double = 0x1p-128
 
     init(_ type: CQLType, isAverage: Bool) {
-        self.type = type
+        self.isDouble = type == .double
         self.isAverage = isAverage
     }
 
     func add(_ value: [UInt8]?) throws(CQLError) {
-        guard let value, let number = (try? Number(value, type))?.doubleValue else { return }
+        value?.withUnsafeBytes { add(bytes: $0) }
+    }
+
+    func add(bytes: UnsafeRawBufferPointer) {
+        guard bytes.count == (isDouble ? 8 : 4) else { return }
+        let number: Double =
+            isDouble
+            ? Double(bitPattern: UInt64(bigEndian: bytes.loadUnaligned(as: UInt64.self)))
+            : Double(Float(bitPattern: UInt32(bigEndian: bytes.loadUnaligned(as: UInt32.self))))
         uncorrectedSum += number
         scaledSum += number * FloatFold.scale
         if !number.isFinite { hasInfinity = true }
@@ -104,7 +115,7 @@ private final class FloatFold: AggregateState {
             let isTooLarge: Bool = !total.isFinite && !hasInfinity
             number = count == 0 ? 0 : isTooLarge ? scaledSum / count / FloatFold.scale : total / count
         }
-        if type == .double { return withUnsafeBytes(of: number.bitPattern.bigEndian) { [UInt8]($0) } }
+        if isDouble { return withUnsafeBytes(of: number.bitPattern.bigEndian) { [UInt8]($0) } }
         return withUnsafeBytes(of: Float(number).bitPattern.bigEndian) { [UInt8]($0) }
     }
 }

@@ -35,8 +35,8 @@ extension Login {
 extension ShardExecutor {
     func configure(_ settings: GuardrailSettings) {
         configuration.guardrails = settings
-        timestampLimit = TimestampLimit(settings)
-        writer.timestampLimit = timestampLimit
+        writer.timestampLimit = TimestampLimit(settings)
+        hotPath.timestampLimit = writer.timestampLimit
         hasGuardrails = settings.guardsRequests || !configuration.diskUsage.states.isEmpty
         fastStatements.removeAll()
     }

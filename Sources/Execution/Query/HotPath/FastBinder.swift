@@ -46,7 +46,7 @@ final class FastBinder {
     }
 }
 
-extension ShardExecutor {
+extension HotPath {
     /// Adds its computed values to a request, before it goes to another shard. The new body is valid until the next call.
     ///
     /// - Returns: false if the request needs the general path.

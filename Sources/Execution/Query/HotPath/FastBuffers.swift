@@ -187,7 +187,7 @@ final class FastBuffers {
     func encodeKeys(of statement: FastStatement) throws(CQLError) -> Bool {
         key.removeAll(keepingAtMost: FastBuffers.retainedBufferByteCount)
         clustering.removeAll(keepingAtMost: FastBuffers.retainedBufferByteCount)
-        if !encodeSingleKey(statement.singleKey), try !encodePartitionKey(statement.partitionKey) { return false }
+        if !encodeSingleKey(statement.singleKey), try !encodePartitionKey(of: statement) { return false }
         if statement.clustering.isEmpty { return true }
         return try encodeClustering(statement.clustering, isWritten: !statement.isRead)
     }
@@ -202,10 +202,24 @@ final class FastBuffers {
         return true
     }
 
+    /// Returns the partition key in the bound list of an IN, if it is valid and the only one.
+    func soleKey(of statement: FastStatement) -> UnsafeRawBufferPointer? {
+        guard let cell = statement.keyList, case let list = value(Int(cell.source)),
+            (1...PartitionKey.maximumByteCount).contains(list.byteCount &- 8)
+        else { return nil }
+        // The number of elements, and the length of the first.
+        let header = UInt64(bigEndian: bytes(list).loadUnaligned(as: UInt64.self))
+        let key = UnsafeRawBufferPointer(rebasing: bytes(list)[8...])
+        guard header == 1 << 32 | UInt64(key.count) else { return nil }
+        if ValueValidator.isPlain(key.bytes, cell.kind) { return key }
+        return (try? FastBuffers.check(key.bytes, statement.table.partitionKey[0])) == nil ? nil : key
+    }
+
     @inline(never)
-    private func encodePartitionKey(_ values: [FastValue]) throws(CQLError) -> Bool {
+    private func encodePartitionKey(of statement: FastStatement) throws(CQLError) -> Bool {
+        let values: [FastValue] = statement.partitionKey
         if values.isEmpty {
-            key.write(givenKey)
+            key.write(givenKey.isEmpty ? soleKey(of: statement) ?? givenKey : givenKey)
             return !key.isEmpty
         }
         var byteCount = 0

@@ -89,12 +89,12 @@ extension ShardExecutor {
         let limit: RateLimits.Limit? = statement.guardrails.partitionLimit
         if limit != nil {
             do throws(CQLError) {
-                try buffers.locate(request, statement)
-                guard try buffers.encodeKeys(of: statement) else { return false }
+                try hotPath.buffers.locate(request, statement)
+                guard try hotPath.buffers.encodeKeys(of: statement) else { return false }
             } catch { return false }  // the general path reports it
         }
         if let login { try charge(login, 1) }
-        if let limit { try charge(statement.table, buffers.token, limit) }
+        if let limit { try charge(statement.table, hotPath.buffers.token, limit) }
         return true
     }
 }

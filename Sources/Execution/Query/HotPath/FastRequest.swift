@@ -1,5 +1,6 @@
 public import CQL
 public import Coordination
+package import Environment
 public import Storage
 
 /// A request on the hot path: plain numbers, and bytes that the caller owns.
@@ -16,6 +17,8 @@ public struct FastRequest {
     public var partitionKey: UnsafeRawBufferPointer
     /// Zero if the request has not been split.
     public var partCount: Int
+    /// When a request with a timeout of its own ends, on the monotonic clock; `.max` for the configured timeouts.
+    public var deadlineNanoseconds: UInt64
 
     @inlinable
     public init(
@@ -30,7 +33,12 @@ public struct FastRequest {
         self.tag = tag
         self.partitionKey = UnsafeRawBufferPointer(start: nil, count: 0)
         self.partCount = 0
+        self.deadlineNanoseconds = .max
     }
+
+    @inlinable package var hasDeadline: Bool { deadlineNanoseconds != .max }
+
+    package var deadline: Deadline? { hasDeadline ? Deadline(.zero, after: deadlineNanoseconds) : nil }
 
     /// Whether the request uses only features that the hot path supports.
     @inline(__always) var isSupported: Bool { !parameters.flags.contains(.nowInSeconds) }
@@ -48,7 +56,7 @@ public enum FastOutcome {
     case elsewhere(Int)
     /// The store is applying backpressure, so the write must wait. Nothing was done.
     case noRoom
-    /// A block is not in memory. Nothing was done; call `ShardExecutor.loadMissingBlock`, and then try again.
+    /// A block is not in memory. Nothing was done; call `HotPath.loadMissingBlock`, and then try again.
     case blocked
     /// The request needs the general path. Nothing was done.
     case notFast

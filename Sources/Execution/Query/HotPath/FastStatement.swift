@@ -1,6 +1,6 @@
-import CQL
+package import CQL
 import Coordination
-import DataModel
+package import DataModel
 import Storage
 
 /// A simple statement on one shard, with everything that its requests would otherwise look up. It is valid until the
@@ -22,12 +22,19 @@ public final class FastStatement {
     let clustering: [FastValue]
     /// Set if the partition key is a single bind marker.
     let singleKey: FastCell?
+    /// Set if a single bind marker has the list of partition keys.
+    let keyList: FastCell?
     let binder: FastBinder
     let markerCount: Int
-    /// Whether its requests need `ShardExecutor.bind`.
+    /// Whether its requests need `HotPath.bind`.
     package let computesValues: Bool
-    /// Whether its requests must be split by partition.
+    /// Whether its requests may have to be split by partition.
     package let hasPartitionList: Bool
+    let timeout: RequestedTimeout?
+    /// Whether a request can run as it has arrived, without values to compute, a list to split or a timeout to watch.
+    package let isPlain: Bool
+    /// Whether it returns or restricts a masked column.
+    package let hasMasks: Bool
     /// Decides whether to split the next read.
     var splits: PageForecast = PageForecast()
     /// The split reads in flight, and how many there may be. The limit starts low, because their rows may be large.
@@ -85,6 +92,12 @@ public final class FastStatement {
         } else {
             self.singleKey = nil
         }
+        self.keyList = keys.listMarker.map {
+            FastCell(column: 0, kind: table.partitionKey[0].type.kind, source: Int32(truncatingIfNeeded: $0))
+        }
+        self.timeout = prepared.timeouts.first.flatMap(RequestedTimeout.init)
+        self.isPlain = computed.expressions.isEmpty && !keys.partitionKey.isEmpty && prepared.timeouts.isEmpty
+        self.hasMasks = read.map { $0.plan.masked != nil || !$0.plan.restrictedMasks.isEmpty } ?? false
         self.binder = FastBinder(computed, names: prepared.markerNames)
         (self.markerCount, self.computesValues) = (markerCount, !computed.expressions.isEmpty)
         self.hasPartitionList = keys.partitionKey.isEmpty
@@ -104,7 +117,7 @@ public final class FastStatement {
                 perPartitionLimit: Int(Int32.max),
                 pageSize: 0, resuming: nil, tombstones: TombstoneLimit(table, RequestContext(), executor.node))
         }
-        run?.batch = executor.buffers.batch
+        run?.batch = executor.hotPath.buffers.batch
         self.run = run
         self.projection = run?.projection
         self.result = read == nil ? .empty : ResultMetadata(columns: prepared.result.columns.map(\.self))
@@ -147,6 +160,16 @@ extension ShardExecutor {
     /// Returns this shard's hot-path version of a statement, or nil if it is not simple.
     public func fastStatement(_ prepared: PreparedStatement) -> FastStatement? {
         recentStatement(ObjectIdentifier(prepared)) ?? findStatement(prepared)
+    }
+
+    /// Returns the variant of a statement that masks what a role may not see, or nil if it needs the general path.
+    package func fastStatement(_ statement: FastStatement, visibleTo login: Login) -> FastStatement? {
+        if login.permits(.unmask, on: statement.table) { return statement }
+        if statement.read?.plan.restrictedMasks.isEmpty == false, !login.permits(.selectMasked, on: statement.table) {
+            return nil
+        }
+        guard let masked = statement.prepared.masked else { return statement }
+        return fastStatement(masked)
     }
 
     @inline(__always)
@@ -193,6 +216,17 @@ extension ShardExecutor {
 
 extension FastStatement {
     package var hasLimit: Bool { read?.limit != nil }
+
+    /// The error for a request whose deadline has passed while it waited for this node.
+    package func timeoutError(at level: Consistency) -> CQLError {
+        // All ranges need the same number of responses, except during a ring change.
+        let plan: ReplicaPlan = ring.plan(of: .maximum)
+        if isRead {
+            return .readTimeout(level, received: 0, required: plan.readRule(level).needed, isDataPresent: false)
+        }
+        let kind: WriteKind = isCounter ? .counter : hasPartitionList ? .unloggedBatch : .simple
+        return .writeTimeout(kind.writeType, level, received: 0, required: plan.writeRule(level).needed)
+    }
 
     package var readsSingleRow: Bool { isOneRow && !hasPartitionList }
     /// Only the general path has warnings.

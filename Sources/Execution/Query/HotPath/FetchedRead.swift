@@ -11,7 +11,7 @@ import Storage
 ///
 /// Hot: allocated once per such read. Confined to its event loop.
 private final class FetchedRead: RowReadObserver {
-    private let executor: ShardExecutor
+    private let hotPath: HotPath
     private let statement: FastStatement
     /// The request without its body.
     private var request: FastRequest
@@ -22,17 +22,17 @@ private final class FetchedRead: RowReadObserver {
     let nowMicroseconds: Int64
 
     init(
-        _ executor: ShardExecutor, _ statement: FastStatement, _ request: FastRequest, page: PageOptions?,
+        _ hotPath: HotPath, _ statement: FastStatement, _ request: FastRequest, page: PageOptions?,
         _ token: Token, _ observer: any FastObserver
     ) {
-        self.executor = executor
+        self.hotPath = hotPath
         self.statement = statement
         self.request = request
         self.request.body = UnsafeRawBufferPointer(start: nil, count: 0)
         self.page = page
         self.token = token
         self.observer = observer
-        self.nowMicroseconds = executor.time.wallMicroseconds
+        self.nowMicroseconds = hotPath.time.wallMicroseconds
     }
 
     var nowSeconds: Int64 { nowMicroseconds / 1_000_000 }
@@ -47,17 +47,17 @@ private final class FetchedRead: RowReadObserver {
     private func writeReply(_ read: RowRead) throws -> Bool {
         if let page {
             let fetched: ReadPage = try read.fetchedPage()
-            if executor.deferTombstoneWarning(fetched.reportedTombstoneCount, statement, token) { return false }
-            return executor.respond(
+            if hotPath.deferTombstoneWarning(fetched.reportedTombstoneCount, statement, token) { return false }
+            return hotPath.respond(
                 fetched, statement, request, page, nowMicroseconds: nowMicroseconds,
                 into: &read.reply)
         }
-        let (row, buffers) = (read.fetchedRow, executor.buffers)
+        let (row, buffers) = (read.fetchedRow, hotPath.buffers)
         buffers.key.removeAll()
         buffers.key.write(row.key)
         buffers.clustering.removeAll()
         buffers.clustering.write(row.clustering)
-        try executor.respond(
+        try hotPath.respond(
             row.body.map(SingleRowResult.row) ?? .none, statement, request, now: nowMicroseconds, into: &read.reply)
         return true
     }
@@ -65,7 +65,7 @@ private final class FetchedRead: RowReadObserver {
 
 /// Starts the reads that do not use a replica on this node.
 struct ReplicaFetcher {
-    let executor: ShardExecutor
+    let hotPath: HotPath
 
     /// The largest page that is fetched without a task. For larger pages the general path's overhead is negligible.
     private static var fetchedLimit: (rowCount: Int, byteCount: Int) { (internalLimit(5_000, small: 4), 256 << 10) }
@@ -79,10 +79,10 @@ struct ReplicaFetcher {
         guard plan.canFetch(at: request.parameters.consistency), statement.pages.isWorthTrying(),
             let (pending, parameters, alive) = startFetch(statement, request, plan, token)
         else { return .notFast }
-        let (read, buffers) = (FetchedRead(executor, statement, request, page: nil, token, observer), executor.buffers)
+        let (read, buffers) = (FetchedRead(hotPath, statement, request, page: nil, token, observer), hotPath.buffers)
         let frame = RowDigest.Frame(
             columns: statement.comparedColumns, nowSeconds: read.nowSeconds, graceStart: read.graceStart)
-        executor.coordination.rowReads.fetch(
+        hotPath.coordination.rowReads.fetch(
             pending, parameters, plan, key: buffers.key.span, clustering: buffers.clustering.span, frame, alive: alive,
             observer: read, tag: request.tag)
         return .pending
@@ -98,7 +98,7 @@ struct ReplicaFetcher {
         let token: Token = command.partitions.start.token
         guard let (pending, parameters, alive) = startFetch(statement, request, plan, token)
         else { return .notFast }
-        let read = FetchedRead(executor, statement, request, page: page, token, observer)
+        let read = FetchedRead(hotPath, statement, request, page: page, token, observer)
         let neededCount: Int =
             statement.read?.plan.returnsEveryRow == true
             ? min(page.resuming?.remaining ?? page.limit, page.pageSize > 0 ? page.pageSize : .max) : .max
@@ -109,11 +109,11 @@ struct ReplicaFetcher {
             tombstoneLimit: statement.run?.tombstoneLimit.remaining(after: 0))
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         pageRequest.command.columns = nil
-        pageRequest.omitsDeadRows = executor.coordination.view.messages.formats >= .liveRows
-        if executor.coordination.view.messages.formats >= .pushdown {
+        pageRequest.omitsDeadRows = hotPath.coordination.view.messages.formats >= .liveRows
+        if hotPath.coordination.view.messages.formats >= .pushdown {
             pageRequest.pushdown = Pushdown(columns: statement.fetchedColumnIDs)
         }
-        executor.coordination.rowReads.fetch(
+        hotPath.coordination.rowReads.fetch(
             pending, parameters, plan, pageRequest, alive: alive, observer: read, tag: request.tag)
         return .pending
     }
@@ -123,14 +123,14 @@ struct ReplicaFetcher {
         _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token
     ) -> (RowRead, RowReads.Parameters, alive: UInt64)? {
         let (group, alive) = (
-            plan.readGroup(request.parameters.consistency), executor.coordination.view.alive(of: plan)
+            plan.readGroup(request.parameters.consistency), hotPath.coordination.view.alive(of: plan)
         )
-        guard group.isMet(by: alive), let pending = executor.coordination.rowReads.take() else { return nil }
+        guard group.isMet(by: alive), let pending = hotPath.coordination.rowReads.take() else { return nil }
         if request.partCount == 0 { pending.request.write(request.body) }
         let parameters = RowReads.Parameters(
             table: statement.table.definition.id, token: token, group: group,
             speculation: statement.speculation, slot: statement.slot,
-            timeoutMilliseconds: executor.readTimeoutMilliseconds)
+            timeoutMilliseconds: hotPath.readMilliseconds(for: request))
         return (pending, parameters, alive)
     }
 }

@@ -36,27 +36,35 @@ package final class SplitWrite: Sendable {
 package struct RequestSplitter {
     let executor: ShardExecutor
 
+    private var hotPath: HotPath { executor.hotPath }
+
     private static var partLimit: Int { internalLimit(256, small: 3) }
+
+    /// Returns false if the request lists a single partition, which the hot path finds by itself.
+    package func mustSplit(_ statement: FastStatement, _ request: FastRequest) -> Bool {
+        statement.keyList == nil || (try? hotPath.buffers.locateBoundValues(request, statement)) == nil
+            || hotPath.buffers.soleKey(of: statement) == nil
+    }
 
     /// Returns the partitions of a request in the order of their rows, or nil if it needs the general path.
     package func partitionKeys(of statement: FastStatement, _ request: FastRequest) -> [[UInt8]]? {
         guard request.isSupported, !request.parameters.pagingState.hasBytes, request.body.count <= 16 << 10,
-            statement.splits.isWorthTrying(), (try? executor.buffers.locate(request, statement)) != nil
+            statement.splits.isWorthTrying(), (try? hotPath.buffers.locate(request, statement)) != nil
         else { return nil }
-        defer { executor.countEvaluation() }
-        executor.buffers.copyValues(0..<statement.markerCount, nowMicroseconds: executor.time.wallMicroseconds)
+        defer { hotPath.countEvaluation() }
+        hotPath.buffers.copyValues(0..<statement.markerCount, nowMicroseconds: executor.time.wallMicroseconds)
         let keys: [[UInt8]]? =
-            try? statement.read?.plan.restrictions.partitionKeys(statement.table, executor.buffers.bindings)
-            ?? statement.write?.plan.restrictions.partitionKeys(statement.table, executor.buffers.bindings)
+            try? statement.read?.plan.restrictions.partitionKeys(statement.table, hotPath.buffers.bindings)
+            ?? statement.write?.plan.restrictions.partitionKeys(statement.table, hotPath.buffers.bindings)
         guard let keys, (1...RequestSplitter.partLimit).contains(keys.count) else { return nil }
         if let read = statement.read,
-            executor.limit(of: read) ?? 0 < keys.count || executor.isCongested
+            hotPath.limit(of: read) ?? 0 < keys.count || hotPath.isCongested
                 || statement.splitReads.count >= statement.splitReads.limit
                 || keys.count > 1 && keys.count * statement.store.expectedRowByteCount > 256 << 10
         {
             return nil
         }
-        executor.turnStepCount &+= 4 * keys.count
+        hotPath.turnStepCount &+= 4 * keys.count
         if statement.isRead { statement.splitReads.count += 1 }
         return keys
     }
@@ -81,8 +89,8 @@ package struct RequestSplitter {
         let rowCount: Int =
             parts?.reduce(0) { $0 + Int(UInt32(bigEndian: $1.loadUnaligned(fromByteOffset: 12, as: UInt32.self))) } ?? 0
         guard let parts, request.parameters.pageSize <= 0 || rowCount < request.parameters.pageSize,
-            (try? executor.buffers.locate(request, statement)) != nil,
-            let limit = statement.read.flatMap(executor.limit(of:)),
+            (try? hotPath.buffers.locate(request, statement)) != nil,
+            let limit = statement.read.flatMap(hotPath.limit(of:)),
             rowCount <= limit
         else {
             statement.splits.recordMiss()
@@ -108,13 +116,13 @@ package struct RequestSplitter {
             if executor.dataClock.needsSlowPath { return nil }
         }
         var batch: SimpleBatch = SimpleBatch(statementCount: 1, schemaEpoch: executor.catalog.epoch)
-        let stepLimit: Int = executor.turnStepCount + 4 * ReadCursor.stepsPerYield
+        let stepLimit: Int = hotPath.turnStepCount + 4 * ReadCursor.stepsPerYield
         for key in keys {
             let token: Token? = key.withUnsafeBytes { key in
                 part.partitionKey = key
-                return try? executor.encodeWrite(statement, part, timestamp: timestamp)
+                return try? hotPath.encodeWrite(statement, part, timestamp: timestamp)
             }
-            guard let token, executor.turnStepCount < stepLimit, batch.add(executor.buffers, statement, token) else {
+            guard let token, hotPath.turnStepCount < stepLimit, batch.add(hotPath.buffers, statement, token) else {
                 return nil
             }
         }
@@ -127,11 +135,11 @@ package struct RequestSplitter {
     ) -> SplitWrite? {
         guard !executor.hasGuardrails, request.statementCount <= RequestSplitter.partLimit,
             request.type != .logged || executor.admitsLargeWrite(at: request.parameters.consistency),
-            executor.batchSplits.isWorthTrying()
+            hotPath.batchSplits.isWorthTrying()
         else {
             return nil
         }
-        executor.turnStepCount &+= 2 * request.statementCount
+        hotPath.turnStepCount &+= 2 * request.statementCount
         let kind: BatchStatement.Kind = request.type == .logged ? .logged : .unlogged
         let timestamp: Int64 = request.parameters.timestamp
         guard
@@ -145,10 +153,10 @@ package struct RequestSplitter {
                     kind, partitionCount: count, byteCount: write.byteCount, executor.writer.limits)
         else {
             // A full window says nothing about the next batch, which may need no memory.
-            if executor.admitsLargeWrite(at: request.parameters.consistency) { executor.batchSplits.recordMiss() }
+            if executor.admitsLargeWrite(at: request.parameters.consistency) { hotPath.batchSplits.recordMiss() }
             return nil
         }
-        executor.batchSplits.recordHit()
+        hotPath.batchSplits.recordHit()
         executor.requests.recordBatch(kind.statisticsIndex, partitions: count)
         return write
     }
@@ -170,12 +178,14 @@ package struct RequestSplitter {
     }
 
     /// Runs one part on its shard. Other parts may be applied, so it cannot fall back to the general path.
-    package func write(part: Int, of write: SplitWrite, observer: any FastObserver, tag: UInt64) throws -> FastOutcome {
+    package func write(part: Int, of write: SplitWrite, _ request: FastRequest, observer: any FastObserver, tag: UInt64)
+        throws -> FastOutcome
+    {
         var ticket: WriteTicket = WriteTicket(.client, schemaEpoch: write.batch.schemaEpoch)
         if write.isLogged, let memory = write.memory {
             if executor.coordination.writes.gate(for: write.level).mustWait { return .noRoom }
             let deadline: Deadline = Deadline(executor.configuration.timeouts.write, executor.time)
-            return executor.startWriteTask(byteCount: write.byteCount, observer, tag) { [executor, ticket] in
+            return hotPath.startWriteTask(byteCount: write.byteCount, observer, tag) { [executor, ticket] in
                 defer { executor.writer.noteEnd(of: memory.charge) }
                 try await executor.writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)
             }
@@ -191,7 +201,7 @@ package struct RequestSplitter {
                 do {
                     try executor.coordination.writes.write(
                         mutation.span.bytes, to: table, plan, write.level, write.kind, ticket: ticket,
-                        timeoutMilliseconds: executor.writeTimeoutMilliseconds, observer: observer, tag: tag)
+                        timeoutMilliseconds: hotPath.writeMilliseconds(for: request), observer: observer, tag: tag)
                 } catch { throw executor.coordination.view.translated(error) }
                 return .pending
             }
@@ -201,8 +211,9 @@ package struct RequestSplitter {
                 return .written(position)
             }
         }
-        return executor.continueInTask(
-            write.batch.workItems[part], write.level, write.kind, schemaEpoch: write.batch.schemaEpoch, observer, tag)
+        return hotPath.continueInTask(
+            write.batch.workItems[part], write.level, write.kind, schemaEpoch: write.batch.schemaEpoch,
+            request.deadline, observer, tag)
     }
 }
 

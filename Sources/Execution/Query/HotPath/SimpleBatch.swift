@@ -35,21 +35,21 @@ package struct SimpleBatch: Sendable {
     ) -> SimpleBatch? {
         var statementRequest = FastRequest(request.parameters, body: body, version: version)
         guard statementRequest.isSupported, request.type != .counter, !request.parameters.hasNames,
-            login?.needsGeneralPath(isRead: false) != true
+            login?.serviceLevel.timeoutMilliseconds == nil
         else { return nil }
         let timestamp: Int64 = clientTimestamp ?? executor.nextTimestamp()
         if clientTimestamp == nil, executor.dataClock.needsSlowPath { return nil }
         var batch = SimpleBatch(statementCount: request.statementCount, schemaEpoch: executor.catalog.epoch)
         if listsStatements { batch.statements.reserveCapacity(request.statementCount) }
         // All statements together have one limit on their work, which the general path enforces.
-        let stepLimit: Int = executor.turnStepCount + 4 * ReadCursor.stepsPerYield
+        let stepLimit: Int = executor.hotPath.turnStepCount + 4 * ReadCursor.stepsPerYield
         var cursor: BatchCursor = request.statements(version: version)
         let bytes = unsafe RawSpan(_unsafeBytes: body)
         var last: (id: StatementID, statement: FastStatement)?
         while let entry = cursor.next(in: bytes) {
             guard entry.isPrepared, let id = StatementID(bytes.bytes(of: entry.queryOrID)) else { return nil }
             if last?.id != id {
-                guard let next = executor.fastStatement(id), !next.isRead, !next.isCounter,
+                guard let next = executor.fastStatement(id), !next.isRead, !next.isCounter, next.timeout == nil,
                     login?.permits(next.prepared) ?? true
                 else {
                     return nil
@@ -59,14 +59,14 @@ package struct SimpleBatch: Sendable {
             guard let statement = last?.statement else { return nil }
             statementRequest.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
             (statementRequest.parameters.valuesOffset, statementRequest.parameters.valueCount) = (0, entry.valueCount)
-            guard executor.turnStepCount < stepLimit,
-                !statement.computesValues || executor.bind(&statementRequest, statement)
+            guard executor.hotPath.turnStepCount < stepLimit,
+                !statement.computesValues || executor.hotPath.bind(&statementRequest, statement)
             else {
                 return nil
             }
             if executor.hasGuardrails, executor.mayViolateGuardrails(statement, statementRequest, login) { return nil }
-            guard let token = try? executor.encodeWrite(statement, statementRequest, timestamp: timestamp),
-                batch.add(executor.buffers, statement, token)
+            guard let token = try? executor.hotPath.encodeWrite(statement, statementRequest, timestamp: timestamp),
+                batch.add(executor.hotPath.buffers, statement, token)
             else { return nil }
             if listsStatements { batch.statements.append(statement.prepared) }
         }

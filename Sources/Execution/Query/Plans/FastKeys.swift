@@ -56,6 +56,8 @@ struct FastKeys: Sendable {
 
     /// Empty if the statement has a list of partitions.
     let partitionKey: [FastValue]
+    /// The marker of that list, if its elements are whole keys that need no conversion.
+    private(set) var listMarker: Int?
     /// The clustering prefix. The bounds apply to the next column.
     private(set) var clustering: [FastValue] = []
     private(set) var start: Bound?
@@ -64,7 +66,12 @@ struct FastKeys: Sendable {
     private(set) var isOneSlice: Bool = false
 
     init(_ restrictions: Restrictions, _ table: CompiledTable, _ computed: inout ComputedValues) {
-        partitionKey = FastKeys.values(restrictions.partitionKey, table.partitionKey, &computed) ?? []
+        partitionKey = FastKeys.values(restrictions.partitionKey.map(\.simplified), table.partitionKey, &computed) ?? []
+        if table.partitionKey.count == 1, case .isIn(.list(let list, _))? = restrictions.partitionKey.first,
+            !table.partitionKey[0].form.hasUnorderedParts
+        {
+            listMarker = list.markerIndex
+        }
         let range: ClusteringRange? = restrictions.clusteringRange
         let position: Int = restrictions.clustering.count
         if let range {
@@ -100,6 +107,13 @@ struct FastKeys: Sendable {
         }
         computed = extended
         return values
+    }
+}
+
+extension KeyRestriction {
+    /// An IN with one value is an equality.
+    fileprivate var simplified: KeyRestriction {
+        if case .isIn(.expressions(let values)) = self, values.count == 1 { .equal(values[0]) } else { self }
     }
 }
 

@@ -1,6 +1,6 @@
 import DataModel
 
-/// The steps of a SELECT that names its partitions, and needs no index, sorting or mask.
+/// The steps of a SELECT that names its partitions, and needs no index or sorting.
 final class FastRead: Sendable {
     let plan: SelectPlan
     let keys: FastKeys
@@ -16,7 +16,9 @@ final class FastRead: Sendable {
         return restrictions.namesPartitions && !restrictions.hasTokenRange && plan.indexes.isEmpty && !plan.isRanked
             && !plan.sortsRows && plan.textCalls.isEmpty && !restrictions.filters.contains(where: \.analyzesText)
             && plan.grouping.function == nil && (restrictions.namesOnePartition || !plan.isAggregate)
-            && plan.masked == nil && plan.restrictedMasks.isEmpty && plan.warnings.isEmpty
+            && plan.warnings.isEmpty && !plan.callsUserFunctions
+            // The masks of copied keys depend on the partitions that are read.
+            && (plan.table.copiedKeys == nil || plan.masked == nil && plan.restrictedMasks.isEmpty)
             && TableFeatures(of: plan.table).isSubset(of: .hotReads)
     }
 

@@ -28,6 +28,20 @@ extension CompiledSelector {
 package struct AggregateUse: Sendable {
     package let function: AggregateFunction
     package let argument: CompiledSelector?
+    /// Set if the argument is a regular column whose values are a few bytes, which need not be copied or counted as work.
+    let smallColumn: (id: Int, slot: Int, isStoredAsIs: Bool)?
+
+    package init(function: AggregateFunction, argument: CompiledSelector?) {
+        (self.function, self.argument) = (function, argument)
+        let kinds: [CQLType] = [
+            .tinyint, .smallint, .int, .bigint, .counter, .float, .double, .timestamp, .date, .time,
+        ]
+        guard case .column(let column)? = argument, column.kind == .regular, kinds.contains(column.type) else {
+            self.smallColumn = nil
+            return
+        }
+        self.smallColumn = (Int(column.definition.id), column.slot, column.type != .counter && column.droppedAt == .min)
+    }
 }
 
 /// The resolved GROUP BY clause.
@@ -130,9 +144,10 @@ package final class SelectPlan: Sendable {
     /// Whether some elements are not decoded, and whether bound values decide which.
     let skipsElements: Bool
     let bindsElements: Bool
-    /// Whether every live row is returned, in read order. `countsEveryRow` is whether every live row is only counted.
+    /// Whether every live row is returned, in read order.
     let returnsEveryRow: Bool
-    let countsEveryRow: Bool
+    /// Whether every live row is aggregated, and that needs only cells as they are stored.
+    let aggregatesStoredRows: Bool
     /// The variant of this plan with column masks applied, or nil if it returns no masked column.
     let masked: SelectPlan?
     /// The masked columns that it restricts.
@@ -220,11 +235,17 @@ package final class SelectPlan: Sendable {
             restrictions.filters.isEmpty && grouping.columnCount == 0 && !isDistinct && !order.sortsRows
             && order.annOrdering == nil
         self.returnsEveryRow = acceptsEveryRow && aggregates.isEmpty
-        self.countsEveryRow = acceptsEveryRow && !aggregates.isEmpty && aggregates.allSatisfy { $0.argument == nil }
+        self.aggregatesStoredRows =
+            acceptsEveryRow && !aggregates.isEmpty && !callsUserFunctions
+            && aggregates.allSatisfy { $0.argument == nil || $0.smallColumn?.isStoredAsIs == true }
     }
 
     /// Whether the plan is a range scan of the base table, without an index.
     var isScan: Bool { !restrictions.namesPartitions && indexes.isEmpty && !isRanked }
+    /// Whether it combines a range of tokens into one row, so that no page size limits its work.
+    var aggregatesRange: Bool {
+        !aggregates.isEmpty && groupColumnCount == 0 && !restrictions.namesPartitions && !table.isComputed
+    }
     var isRanked: Bool { annOrdering != nil || ranksText || order.valueOrdering != nil }
     var ranksText: Bool { !order.textOrderings.isEmpty }
     var isHybrid: Bool { annOrdering != nil && ranksText }

@@ -106,7 +106,7 @@ final class PageReducer: PageReduction {
         var stepCount: Int = 0
         while let first = rows.first, summary.end == nil {
             if batch.arePartitions { try endPartition() }
-            let count: Int = consumeInBulk(rows, arePartitions: batch.arePartitions)
+            let count: Int = try consumeInBulk(rows, arePartitions: batch.arePartitions)
             if count == 0 {
                 if batch.arePartitions {
                     try beginPartition(key: first.key, staticRow: UnsafeRawBufferPointer(start: nil, count: 0))
@@ -119,14 +119,13 @@ final class PageReducer: PageReduction {
         return stepCount
     }
 
-    /// Consumes the leading rows that are rejected or counted without being decoded, and returns their number.
-    private func consumeInBulk(_ rows: UnsafeBufferPointer<RowBatch.Row>, arePartitions: Bool) -> Int {
+    /// Consumes the leading rows that are rejected or aggregated without being decoded, and returns their number.
+    private func consumeInBulk(_ rows: UnsafeBufferPointer<RowBatch.Row>, arePartitions: Bool) throws -> Int {
         guard partition?.needsWitness != true else { return 0 }
         var count: Int = run.prefilter?.countRejected(rows) ?? 0
         summary.rejectedRowCount &+= count
-        if let group, run.plan.countsEveryRow, keptCount >= keptLimit {
-            while count < rows.count, rows[count].body[0] == RowFlags.marker.rawValue { count &+= 1 }
-            group.count(rows: count)
+        if let group, run.plan.aggregatesStoredRows, keptCount >= keptLimit {
+            count = try group.add(leading: rows)
             if count > 0 { noteFolded(arePartitions ? rows[count - 1].key : run.held.key, rows[count - 1].clustering) }
         }
         summary.rowCount &+= count

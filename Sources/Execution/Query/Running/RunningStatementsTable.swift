@@ -12,7 +12,8 @@ struct RunningStatementsTable: Sendable {
         partition: [("id", .uuid)],
         [
             ("address", .inet), ("cancellable", .boolean), ("cancelled", .boolean), ("consistency", .text),
-            ("elapsed_ms", .bigint), ("port", .int), ("same_connection", .boolean), ("statement", .text),
+            ("elapsed_ms", .bigint), ("port", .int), ("progress_percent", .int), ("same_connection", .boolean),
+            ("statement", .text),
             ("username", .text),
         ])
 
@@ -84,6 +85,7 @@ struct RunningStatementsTable: Sendable {
             "cancelled": .boolean(statement.cancellation?.isCancelled == true),
             "username": .text(statement.login?.principal.role ?? "anonymous"),
         ]
+        row["progress_percent"] = statement.cancellation?.percent.map { .int($0) }
         row["consistency"] = statement.consistency.map { .text($0.name) }
         if let client = statement.client {
             row["address"] = InetAddress(bytes: client.host).map { .inet($0) }

@@ -56,7 +56,7 @@ public final class PreparedStatement: Sendable {
     package let resultID: StatementID?
     /// The epoch of the schema that it was planned against.
     package let epoch: UInt64
-    /// The values of USING TIMEOUT. The hot path supports only the configured timeouts, so it declines such statements.
+    /// The values of USING TIMEOUT.
     package let timeouts: [Expression]
     /// The hot path declines statements that call a user-defined function.
     let functions: FunctionUses
@@ -65,6 +65,8 @@ public final class PreparedStatement: Sendable {
     public let table: CompiledTable?
     /// The table permissions that the hot path requires. Empty for statements that it does not execute.
     package let fastPermissions: PermissionSet
+    /// For the hot path, the same SELECT with column masks applied. Nil if it returns no masked column.
+    let masked: PreparedStatement?
 
     package init(
         id: StatementID, text: String, keyspace: String?, plan: StatementPlan, markers: PreparedMetadata, epoch: UInt64,
@@ -79,14 +81,16 @@ public final class PreparedStatement: Sendable {
         self.epoch = epoch
         self.timeouts = timeouts
         self.functions = functions
-        let isPlain: Bool = timeouts.isEmpty && functions.called.isEmpty
+        let isPlain: Bool =
+            timeouts.count <= 1 && timeouts.allSatisfy { RequestedTimeout($0) != nil } && functions.called.isEmpty
+        var maskedPlan: SelectPlan?
         var permissions: PermissionSet = []
         let result: ResultMetadata
         switch plan {
         case .select(let select):
             result = select.metadata
             self.table = select.table
-            if isPlain, FastRead.supports(select) { permissions = .select }
+            if isPlain, FastRead.supports(select) { (permissions, maskedPlan) = (.select, select.masked) }
         case .modification(let modification):
             result = .empty
             self.table = modification.table
@@ -111,6 +115,11 @@ public final class PreparedStatement: Sendable {
         self.resultID = result.columns.isEmpty ? nil : StatementID(resultID.span.bytes)
         self.fastPermissions = permissions
         self.mayRunInline = !permissions.isEmpty
+        self.masked = maskedPlan.map {
+            PreparedStatement(
+                id: id, text: text, keyspace: keyspace, plan: .select($0), markers: markers, epoch: epoch,
+                timeouts: timeouts, functions: functions)
+        }
     }
 
     /// Whether the statement is a write, which returns rows only if it has conditions.

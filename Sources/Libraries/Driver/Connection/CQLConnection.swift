@@ -218,7 +218,7 @@ public final class CQLConnection: Sendable {
         var flags: FrameFlags = request.isTraced ? .tracing : []
         let payload: [String: [UInt8]?] = version >= .v4 ? request.payload : [:]
         if !payload.isEmpty { flags.insert(.customPayload) }
-        let hasTimeout: Bool = !request.content.isLongRunning
+        let hasTimeout: Bool = request.hasTimeout && !request.content.isLongRunning
         let reply = try await response(opcode, flags: flags, hasTimeout: hasTimeout) { writer, version in
             if !payload.isEmpty { writer.writeBytesMap(payload) }
             writeBody(&writer, version)

@@ -55,6 +55,8 @@ package struct SessionRequest: Sendable {
     /// The routing token. For a prepared statement it is computed from the bound values instead.
     package var token: Token?
     package var isTraced = false
+    /// False if the caller decides how long to wait.
+    package var hasTimeout: Bool = true
     /// The custom payload, which servers pass to their plug-ins. Requires protocol v4 or later.
     package var payload: [String: [UInt8]?] = [:]
 

@@ -58,21 +58,28 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
     fileprivate func run(_ batch: ForwardedBatch, until deadline: UInt64? = nil) {
         self.batch = batch
         let executor: ShardExecutor = batch.executor
+        if request.hasDeadline, kind == .write, request.deadline?.forbidsStart(executor.host.time) == true {
+            return finish(.failed(write?.timeout ?? tag.timeout))
+        }
         do {
             var outcome: FastOutcome = .notFast
             if let statement, let fast = executor.fastStatement(statement) {
                 outcome =
                     fast.isRead
-                    ? try executor.readFast(fast, request, observer: self, into: &reply)
-                    : try executor.writeFast(fast, request, observer: self)
+                    ? try executor.hotPath.read(fast, request, observer: self, into: &reply)
+                    : try executor.hotPath.write(fast, request, observer: self)
                 if case .blocked = outcome { return loadBlock(of: fast, batch) }
             } else if let write {
-                outcome = try executor.splitter.write(part: partIndex, of: write, observer: self, tag: 0)
+                outcome = try executor.splitter.write(part: partIndex, of: write, request, observer: self, tag: 0)
             }
             switch outcome {
             case .replied: finish(.replied)
             case .pending: break
-            case .written(let position): if !executor.replica.wait(for: position, self, tag: 0) { finish(.replied) }
+            case .written(let position):
+                let milliseconds: UInt32 = request.hasDeadline ? executor.hotPath.remainingMilliseconds(of: request) : 0
+                if !executor.replica.wait(for: position, self, tag: 0, timeoutMilliseconds: milliseconds) {
+                    finish(.replied)
+                }
             case .noRoom: waitForSpace(batch, until: deadline)
             case .elsewhere, .notFast, .blocked: finish(.needsGeneralPath)
             }
@@ -85,7 +92,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
 
     fileprivate func loadBlock(of fast: FastStatement, _ batch: ForwardedBatch) {
         self.batch = batch
-        let isLoading: Bool = batch.executor.loadMissingBlock(of: fast, attempt: loadCount) { [self] isLoaded in
+        let isLoading: Bool = batch.executor.hotPath.loadMissingBlock(of: fast, attempt: loadCount) { [self] isLoaded in
             loadCount += 1
             if isLoaded { run(batch) } else { finish(.needsGeneralPath) }
         }
@@ -94,7 +101,10 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
 
     private func waitForSpace(_ batch: ForwardedBatch, until existingDeadline: UInt64?) {
         let now: UInt64 = batch.executor.host.time.monotonicNanoseconds
-        let deadline: UInt64 = existingDeadline ?? now &+ batch.admissionTimeoutNanoseconds
+        let usesOwnTimeout: Bool = request.hasDeadline && batch.admissionTimeoutNanoseconds > 0
+        let deadline: UInt64 =
+            existingDeadline
+            ?? (usesOwnTimeout ? request.deadlineNanoseconds : now &+ batch.admissionTimeoutNanoseconds)
         guard now < deadline else {
             return finish(.failed(write?.timeout ?? StorageFailure.cqlError(StorageError.overloaded)))
         }
@@ -165,10 +175,14 @@ private final class ForwardedBatch: @unchecked Sendable {
     func run(_ requests: [ForwardedRequest]) {
         isReturnPending = true
         done.reserveCapacity(requests.count)
-        executor.beginTurn()
+        executor.hotPath.beginTurn()
         var deferred: [ForwardedRequest] = []
         for request in requests {
-            if executor.isTurnOver, request.kind == .read { deferred.append(request) } else { request.run(self) }
+            if executor.hotPath.isTurnOver, request.kind == .read {
+                deferred.append(request)
+            } else {
+                request.run(self)
+            }
         }
         returnToSession(with: deferred)
     }
@@ -248,7 +262,7 @@ extension Session {
                 continue
             }
             inFlight.end(byteCount: forwarded.body.count)
-            if !isClosed { answer(forwarded) }
+            answer(forwarded)
             recycle(forwarded)
         }
         scheduleFlush()
@@ -263,11 +277,13 @@ extension Session {
         let tag = RequestTag(bits: forwarded.request.tag)
         switch forwarded.end {
         case .replied:
+            guard awaits(tag) else { return }
             beginResult(tag.stream)
             if forwarded.kind == .read { output.write(forwarded.reply.unsafeBytes) } else { output.writeVoidResult() }
             frames.end(in: &output)
             recordResponse(forwarded.kind, tag)
-        case .failed(let failure): answer(failure, tag.stream, forwarded.kind)
+        case .failed(let failure) where forwarded.kind == .read: fail(read: tag, failure, forwarded.body.unsafeBytes)
+        case .failed(let failure): fail(pending: tag, failure, .write)
         case .needsGeneralPath: runOnGeneralPath(tag, forwarded.body.unsafeBytes)
         }
     }

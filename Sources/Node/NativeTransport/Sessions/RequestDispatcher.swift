@@ -77,17 +77,17 @@ final class RequestDispatcher: @unchecked Sendable {
         let index: Int = lane.rawValue
         // A time slice of the hot path is long enough by itself.
         while servedCount < (lane == .inline ? 1 : 64), skippedCount < min(64, waiting[index].count),
-            case let session?? = waiting[index].first, session.isClosed || session.nodeHasCapacity(for: lane)
+            case let session?? = waiting[index].first, session.isClosed || session.admission.nodeHasCapacity(for: lane)
         {
-            if !session.isClosed, session.proceed(in: lane) {
+            if !session.isClosed, session.admission.proceed(in: lane) {
                 servedCount += 1
-            } else if session.waits(in: lane) {
+            } else if session.admission.waits(in: lane) {
                 skippedCount += 1
             }
             // A slice retains the elements that were removed from it.
             waiting[index][waiting[index].startIndex] = nil
             waiting[index].removeFirst()
-            if session.waits(in: lane) {
+            if session.admission.waits(in: lane) {
                 waiting[index].append(session)
             } else {
                 session.queues.listedLanes &= ~lane.bit

@@ -24,7 +24,7 @@ extension Session {
         if output.count > min(SessionLimits.coalescedByteCount, memory.bufferByteCount) { flush() }
         guard flushState == .idle, connection != nil else { return }
         flushState = .scheduled
-        flushLater(roundCount: inFlight.deferredCount &+ executor.writeTaskCount >= 8 ? 4 : 0)
+        flushLater(roundCount: inFlight.deferredCount &+ hotPath.writeTaskCount >= 8 ? 4 : 0)
     }
 
     /// Tasks finish in different rounds of the loop's queue. Waiting a few saves a system call for most of their responses.
@@ -53,6 +53,7 @@ extension Session {
     /// The client has half-closed the connection. It may still expect its responses, as `nc -N` does.
     package func inputEnded() -> Bool {
         flow.inputEnded()
+        noteDeparture()
         return flow.isPaused || flow.hasUnconsumedBytes || inFlight.count > 0 || !output.isEmpty
             || connection?.unsentByteCount ?? 0 > 0
     }
@@ -110,7 +111,7 @@ extension Session {
 
     /// The capacity may be used by another connection, which does not notify this one when it is freed.
     private func scheduleRetry() {
-        if waits(in: .input) { dispatcher.add(self, to: .input) }
+        if admission.waits(in: .input) { dispatcher.add(self, to: .input) }
     }
 
     func noteActivity() {

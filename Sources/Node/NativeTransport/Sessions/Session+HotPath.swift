@@ -24,15 +24,11 @@ extension Session: DurabilityWaiter, FastObserver {
     func run(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws {
         let isSampled: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
         #if PLANTS
-        if TestSwitches.skipsHotPath { return runOnGeneralPath(header, body, isSampled: isSampled) }
+        if TestSwitches.skipsHotPath { return admission.startTask(header, body, isSampled: isSampled) }
         #endif
-        if header.flags.isEmpty, !isSampled, !sessions.auditsRequests,
-            try runInline(header, body)
-        {
-            return
-        }
-        if !isSampled, !sessions.auditsRequests, try runWithPayload(header, body) { return }
-        runOnGeneralPath(header, body, isSampled: isSampled)
+        if header.flags.isEmpty, !isSampled, try runInline(header, body) { return }
+        if !isSampled, try runWithPayload(header, body) { return }
+        admission.startTask(header, body, isSampled: isSampled)
     }
 
     @inline(__always)
@@ -77,7 +73,7 @@ extension Session: DurabilityWaiter, FastObserver {
     private func query(_ stream: Int16, _ body: UnsafeRawBufferPointer) -> Bool {
         let span = unsafe RawSpan(_unsafeBytes: body)
         // Do not overtake queued requests: the statements of a script must start in order.
-        guard inFlight.unstartedCount == 0, !waits(in: .task),
+        guard inFlight.unstartedCount == 0, !admission.waits(in: .task),
             let decoded = try? QueryRequest(decoding: span, version: version)
         else {
             return false
@@ -100,11 +96,11 @@ extension Session: DurabilityWaiter, FastObserver {
     }
 
     private func run(_ statement: FastStatement, _ request: FastRequest) -> Bool {
+        var isPlain: Bool = statement.isPlain && !executor.hasGuardrails && !sessions.auditsRequests
         // The general path reports missing permissions and overload.
-        if let login = loginState.login,
-            !login.permits(statement.prepared) || login.needsGeneralPath(isRead: statement.isRead)
-        {
-            return false
+        if let login = loginState.login {
+            if !login.permits(statement.prepared) || statement.isRead && login.hasLowPriority { return false }
+            if statement.hasMasks || login.serviceLevel.timeoutMilliseconds != nil { isPlain = false }
         }
         if inFlight.mustShed || statement.isRead && statement.needsWarning { return false }
         if request.body.count > FastStatement.viewWriteByteLimit, statement.updatesViews { return false }
@@ -113,28 +109,55 @@ extension Session: DurabilityWaiter, FastObserver {
         {
             return false
         }
-        if executor.hasGuardrails || statement.computesValues || statement.hasPartitionList {
-            return prepareAndPerform(statement, request)
-        }
-        return perform(statement, request)
+        return isPlain ? perform(statement, request, isWatched: false) : prepareAndPerform(statement, request)
     }
 
+    /// Applies the client's masks and timeout, and computes the statement's values.
     @inline(never)
-    private func prepareAndPerform(_ statement: FastStatement, _ sent: FastRequest) -> Bool {
-        let tag: RequestTag = RequestTag(bits: sent.tag)
-        var request: FastRequest = sent
-        guard executor.bind(&request, statement) else { return false }
+    private func prepareAndPerform(_ requested: FastStatement, _ sent: FastRequest) -> Bool {
+        var (statement, request, limit): (FastStatement, FastRequest, UInt64) = (requested, sent, .max)
+        if let login = loginState.login {
+            if requested.hasMasks {
+                guard let visible = executor.fastStatement(requested, visibleTo: login) else { return false }
+                statement = visible
+            }
+            if let milliseconds = login.serviceLevel.timeoutMilliseconds { limit = UInt64(milliseconds) * 1_000_000 }
+        }
+        guard let timeout = hotPath.timeoutNanoseconds(of: statement, sent, or: limit),
+            !statement.computesValues || hotPath.bind(&request, statement)
+        else { return false }
+        if timeout != .max { request.deadlineNanoseconds = clockNanoseconds + timeout }
+        guard request.hasDeadline || sessions.auditsRequests else {
+            return admitAndPerform(statement, request, sent.body, isWatched: false)
+        }
+        guard watch.begin(statement, request) else { return false }
+        let isHandled: Bool = admitAndPerform(statement, request, sent.body, isWatched: true)
+        if isHandled { watch.endStart() } else { _ = watched.remove(request.tag) }
+        return isHandled
+    }
+
+    /// - Parameter sent: the body of the request without its computed values.
+    private func admitAndPerform(
+        _ statement: FastStatement, _ request: FastRequest, _ sent: UnsafeRawBufferPointer, isWatched: Bool
+    ) -> Bool {
+        let tag = RequestTag(bits: request.tag)
         do throws(CQLError) {
             if executor.hasGuardrails, try !executor.admit(statement, request, loginState.login) { return false }
         } catch { return refuse(tag, error, statement.isRead ? .read : .write) }
-        if !(statement.hasPartitionList ? splits.split(statement, request) : perform(statement, request)) {
-            runOnGeneralPath(tag, sent.body)
-        }
+        let isHandled: Bool =
+            if request.hasDeadline, time.monotonicNanoseconds >= request.deadlineNanoseconds {
+                false
+            } else if statement.hasPartitionList, executor.splitter.mustSplit(statement, request) {
+                splits.split(statement, request)
+            } else {
+                perform(statement, request, isWatched: isWatched)
+            }
+        if !isHandled { runOnGeneralPath(tag, sent) }
         return true
     }
 
     @inline(__always)
-    private func perform(_ statement: FastStatement, _ request: FastRequest) -> Bool {
+    private func perform(_ statement: FastStatement, _ request: FastRequest, isWatched: Bool) -> Bool {
         let tag = RequestTag(bits: request.tag)
         // Count it as in flight first: a replicated write may complete within the call.
         inFlight.begin()
@@ -142,7 +165,7 @@ extension Session: DurabilityWaiter, FastObserver {
         do {
             outcome =
                 statement.isRead
-                ? try read(statement, request) : try executor.writeFast(statement, request, observer: self)
+                ? try read(statement, request) : try hotPath.write(statement, request, observer: self)
         } catch {
             inFlight.end()
             return refuse(tag, StorageFailure.cqlError(error), statement.isRead ? .read : .write)
@@ -151,9 +174,13 @@ extension Session: DurabilityWaiter, FastObserver {
         case .pending:
             if !statement.isRead, inFlight.isFull { pauseIfFull() }
             return true
-        case .replied: recordResponse(.read, tag)
+        case .replied:
+            if isWatched { watch.end(tag, nil) }
+            recordResponse(.read, tag)
         case .written(let position):
-            if replica.wait(for: position, self, tag: tag.bits) { return true }
+            let milliseconds: UInt32 = isWatched ? hotPath.remainingMilliseconds(of: request) : 0
+            if replica.wait(for: position, self, tag: tag.bits, timeoutMilliseconds: milliseconds) { return true }
+            if isWatched { watch.end(tag, nil) }
             replyVoid(tag.stream)
             recordResponse(.write, tag)
         case .elsewhere(let shard):
@@ -176,7 +203,7 @@ extension Session: DurabilityWaiter, FastObserver {
         defer {
             if case .replied = outcome { frames.end(in: &output) } else { frames.abandon(in: &output) }
         }
-        outcome = try executor.readFast(statement, request, observer: self, into: &output)
+        outcome = try hotPath.read(statement, request, observer: self, into: &output)
         return outcome
     }
 
@@ -184,19 +211,20 @@ extension Session: DurabilityWaiter, FastObserver {
     @inline(never)
     func refuse(_ tag: RequestTag, _ failure: CQLError, _ kind: RequestKind) -> Bool {
         if case .invalid = failure { return false }
-        answer(failure, tag.stream, kind)
+        if awaits(tag, failure) { answer(failure, tag.stream, kind) }
         return true
     }
 
     /// Moves a request from the hot path to the general path.
     func runOnGeneralPath(_ tag: RequestTag, _ body: UnsafeRawBufferPointer) {
+        guard let spent = watched.isEmpty ? 0 : watch.handOver(tag), !isClosed else { return }
         let opcode: Opcode = tag.isText ? .query : .execute
         let payload: [UInt8]? = payloads.isEmpty ? nil : payloads.remove(for: tag.stream)
         let header: FrameHeader = FrameHeader(
             version: version, flags: payload == nil ? [] : .customPayload, stream: tag.stream, opcode: opcode,
             bodyByteCount: (payload?.count ?? 0) + body.count)
-        guard let payload else { return runOnGeneralPath(header, body, isCharged: true) }
-        (payload + body).withUnsafeBytes { runOnGeneralPath(header, $0, isCharged: true) }
+        guard let payload else { return admission.startTask(header, body, isCharged: true, spentNanoseconds: spent) }
+        (payload + body).withUnsafeBytes { admission.startTask(header, $0, isCharged: true, spentNanoseconds: spent) }
     }
 
     func replyVoid(_ stream: Int16) {
@@ -209,35 +237,30 @@ extension Session: DurabilityWaiter, FastObserver {
     package func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
         executor.loop.mustBeCurrent()
         inFlight.end()
-        guard !isClosed else { return }
         let tag = RequestTag(bits: tag)
         switch end {
         case .durable:
+            guard awaits(tag) else { return }
             replyVoid(tag.stream)
             recordResponse(
                 .write, tag, now: flushState == .scheduledAfterSync ? clockNanoseconds : time.monotonicNanoseconds)
             if flushState == .scheduledAfterSync { return }
             scheduleFlush()
             if flushState == .scheduled { flushState = .scheduledAfterSync }
-            return
-        case .failed(let failure): answer(StorageFailure.cqlError(failure), tag.stream, .write)
-        case .timedOut: answer(tag.timeout, tag.stream, .write)
+        case .failed(let failure): fail(pending: tag, StorageFailure.cqlError(failure), .write)
+        case .timedOut: fail(pending: tag, tag.timeout, .write)
         }
-        scheduleFlush()
     }
 
     /// Called when a replicated hot path write has reached its consistency level, or has failed.
     package func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
         executor.loop.mustBeCurrent()
         inFlight.end()
-        guard !isClosed else { return }
         let tag = RequestTag(bits: tag)
-        if let failure {
-            answer(executor.clientError(failure), tag.stream, .write)
-        } else {
-            replyVoid(tag.stream)
-            recordResponse(.write, tag)
-        }
+        if let failure { return fail(pending: tag, executor.clientError(failure), .write) }
+        guard awaits(tag) else { return }
+        replyVoid(tag.stream)
+        recordResponse(.write, tag)
         scheduleFlush()
     }
 
@@ -248,22 +271,34 @@ extension Session: DurabilityWaiter, FastObserver {
     package func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {
         executor.loop.mustBeCurrent()
         inFlight.end()
-        guard !isClosed else { return }
         let tag = RequestTag(bits: read.tag)
         switch end {
         case .agreed:
+            guard awaits(tag) else { return }
             beginResult(tag.stream)
             read.reply.withUnsafeBytes { output.write($0) }
             frames.end(in: &output)
             recordResponse(.read, tag)
-        case .unsettled:
-            return runOnGeneralPath(tag, read.request.unsafeBytes)
+            scheduleFlush()
+        case .unsettled: runOnGeneralPath(tag, read.request.unsafeBytes)
         case .timedOut(let received, let required, let hasData):
-            answer(
-                .readTimeout(tag.consistency, received: received, required: required, isDataPresent: hasData),
-                tag.stream,
-                .read)
+            let failure: CQLError = .readTimeout(
+                tag.consistency, received: received, required: required, isDataPresent: hasData)
+            fail(read: tag, failure, read.request.unsafeBytes)
         }
+    }
+
+    /// Responds to a pending read that has failed. If it has timed out early, it continues on the general path instead.
+    @inline(never)
+    func fail(read tag: RequestTag, _ failure: CQLError, _ body: UnsafeRawBufferPointer) {
+        if case .readTimeout = failure, watch.hasTimeLeft(tag) { return runOnGeneralPath(tag, body) }
+        fail(pending: tag, failure, .read)
+    }
+
+    @inline(never)
+    func fail(pending tag: RequestTag, _ failure: CQLError, _ kind: RequestKind) {
+        guard awaits(tag, failure) else { return }
+        answer(failure, tag.stream, kind)
         scheduleFlush()
     }
 

@@ -41,9 +41,9 @@ extension Session {
         if isBackedUp, inFlight.load?.isStillFull != true {
             queues.excusedNanoseconds = min(now, queues.excusedNanoseconds + interval)
         }
-        for lane in RequestLane.withRequests { expire(lane, at: now) }
+        for lane in RequestLane.withRequests { admission.expire(lane, at: now) }
         if queues.hasReads, !isBackedUp, !reads.coordinators.hasCapacity { reads.coordinators.noteShortage(at: now) }
-        let patience: UInt64 = loginState.isReady ? max(shortTimeoutNanoseconds, 5_000_000_000) : interval
+        let patience: UInt64 = loginState.isReady ? max(admission.shortTimeoutNanoseconds, 5_000_000_000) : interval
         if memory.stalledNanoseconds > patience, reads.coordinators.hasShortage(at: now),
             reads.coordinators.bufferedByteCount >= reads.coordinators.limit / 2
         {

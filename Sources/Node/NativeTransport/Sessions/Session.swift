@@ -17,6 +17,7 @@ import Storage
 /// is accessed only on the loop, where the session's tasks also run.
 package final class Session: ConnectionHandler, @unchecked Sendable {
     let executor: ShardExecutor
+    let hotPath: HotPath
     let replica: ReplicaShard
     let sessions: ShardSessions
     let limits: SessionLimits
@@ -37,6 +38,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     var inFlight = InFlightRequests()
     var outgoing = ForwardingQueue()
     var payloads = CustomPayloads()
+    var watched = WatchedRequests()
     var queues: RequestQueues = RequestQueues()
     var memory: ConnectionMemory = ConnectionMemory()
     /// The number of pending requests at which the current time slice ends.
@@ -56,6 +58,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         let executor: ShardExecutor = statements.executor
         self.statements = statements
         self.executor = executor
+        self.hotPath = executor.hotPath
         self.replica = executor.replica
         self.sessions = sessions
         self.dispatcher = sessions.dispatcher(on: executor.loop)
@@ -196,9 +199,16 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         isClosed = true
         detach()
         timers.cancel()
+        watched.timer.take()?.cancel()
+        noteDeparture()
         inFlight.closed()
         outgoing = ForwardingQueue()
         sessions.remove(self)
+    }
+
+    /// Tells the running reads that their client has probably gone.
+    func noteDeparture() {
+        if queues.runningReadCount > 0 { statements.endLongReads(of: self) }
     }
 
     /// Frees what the session holds for its connection. Queued requests are dropped.
@@ -227,7 +237,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             else {
                 return try handleOther(envelope)
             }
-            if isTurnOver { return postpone(envelope.header, envelope.body) }
+            if isTurnOver { return admission.postpone(envelope.header, envelope.body) }
             try run(envelope.header, envelope.body)
         } catch {
             fail(envelope.header.stream, error)
@@ -278,10 +288,11 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         case .authResponse:
             try checkPassword(header, unsafe RawSpan(_unsafeBytes: try envelope.requestBody()))
         // The statement may depend on a queued USE.
-        case .prepare where queues.isChangingKeyspace || waits(in: .inline): postpone(header, envelope.body)
+        case .prepare where queues.isChangingKeyspace || admission.waits(in: .inline):
+            admission.postpone(header, envelope.body)
         default:
             let isSampled: Bool = executor.traceThreshold != 0 && executor.shouldSampleTrace()
-            runOnGeneralPath(header, envelope.body, isSampled: isSampled)
+            admission.startTask(header, envelope.body, isSampled: isSampled)
         }
     }
 

@@ -16,7 +16,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     private let limits: SessionLimits
     private let time: any TimeSource
     let log: Logger
-    /// Whether requests must take the general path to be audited. Cached for the hot path, like `slowNanoseconds`.
+    /// Whether reads and writes are audited. Cached for the hot path, like `slowNanoseconds`.
     private(set) var auditsRequests = false
     private var sessions: [UInt64: Session] = [:]
     private(set) var slowNanoseconds: UInt64 = .max

@@ -34,7 +34,8 @@ struct SplitRequests {
     /// Returns false if the batch must take the general path.
     @inline(never)
     func batch(_ stream: Int16, _ body: UnsafeRawBufferPointer) -> Bool {
-        guard !session.inFlight.mustShed, !session.replica.mayBeStale(at: session.clockNanoseconds),
+        guard !session.inFlight.mustShed, !session.sessions.auditsRequests,
+            !session.replica.mayBeStale(at: session.clockNanoseconds),
             let request = try? BatchRequest(decoding: body.bytes, version: session.version),
             let write = session.executor.splitter.splitBatch(request, body, session.version, session.loginState.login)
         else { return false }
@@ -112,7 +113,7 @@ struct SplitRequests {
         if let statement = whole.statement {
             session.executor.splitter.endRead(of: statement, hasAllParts: whole.parts.allSatisfy { $0 != nil })
         }
-        if !session.isClosed { respond(to: whole) }
+        respond(to: whole)
         for case let finished? in whole.parts { session.recycle(finished) }
         whole.parts = []
     }
@@ -122,8 +123,9 @@ struct SplitRequests {
         guard let statement = whole.statement else {
             if let failure = whole.failure {
                 let partial: CQLError? = failure.promisesNoEffect ? whole.startedWrite?.timeout : nil
-                return session.answer(partial ?? failure, tag.stream, .write)
+                return session.fail(pending: tag, partial ?? failure, .write)
             }
+            guard session.awaits(tag) else { return }
             session.replyVoid(tag.stream)
             session.recordResponse(.write, tag)
             let duration: UInt64 = tag.elapsedNanoseconds(session.clockNanoseconds)
@@ -132,7 +134,11 @@ struct SplitRequests {
         }
         // With a LIMIT, the partition that has timed out may not be needed.
         if let failure = whole.failure, case .readTimeout = failure, !statement.hasLimit {
-            return session.answer(failure, tag.stream, .read)
+            return session.fail(read: tag, failure, whole.body.unsafeBytes)
+        }
+        if session.isClosed || session.watch.isAbandoned(tag) {
+            _ = session.awaits(tag, whole.failure)
+            return
         }
         let replies: [UnsafeRawBufferPointer] = whole.parts.compactMap { $0?.reply.unsafeBytes }
         session.beginResult(tag.stream)
@@ -144,6 +150,7 @@ struct SplitRequests {
             return session.runOnGeneralPath(tag, whole.body.unsafeBytes)
         }
         session.frames.end(in: &session.output)
+        _ = session.awaits(tag)
         session.recordResponse(.read, tag)
     }
 

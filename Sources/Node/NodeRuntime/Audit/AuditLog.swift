@@ -43,10 +43,15 @@ package final class AuditLog: Sendable {
         }
     }
 
-    /// Whether all requests must take the general path, where they are audited.
+    /// Whether reads and writes may need an entry.
     package var auditsRequests: Bool {
         if case .nowhere = sink { return false }
         return options.filter.admitsRequests
+    }
+
+    /// Whether a request would have to wait for space in the queue, which only the general path can do.
+    package var isFull: Bool {
+        if case .files(let queue) = sink { queue.mustWait } else { false }
     }
 
     package var droppedCount: Int {
@@ -113,7 +118,7 @@ package final class AuditLog: Sendable {
         writeWithoutWaiting(makeEntry(.jmx, user, address, request.path + (parameters.isEmpty ? "" : "?" + parameters)))
     }
 
-    private func makeEntry(
+    func makeEntry(
         _ kind: AuditKind, _ role: String?, _ source: SocketAddress?, _ operation: String
     ) -> AuditEntry {
         AuditEntry(
@@ -124,6 +129,15 @@ package final class AuditLog: Sendable {
     private func write(_ entry: AuditEntry) async {
         guard case .files(let queue) = sink else { return writeWithoutWaiting(entry) }
         if options.filter.admits(entry) { await queue.add(entry.line(host: node)) }
+    }
+
+    /// Records a request that has begun while the queue had space.
+    ///
+    /// - Parameter line: returns the entry's line in a file.
+    func write(admitted entry: @autoclosure () -> AuditEntry, line: (_ node: String, _ microseconds: Int64) -> [UInt8])
+    {
+        guard case .files(let queue) = sink else { return writeWithoutWaiting(entry()) }
+        queue.addAdmitted(line(node, host.time.wallMicroseconds))
     }
 
     private func writeWithoutWaiting(_ entry: AuditEntry) {
@@ -137,7 +151,7 @@ package final class AuditLog: Sendable {
 }
 
 extension AuditEntry {
-    fileprivate mutating func fail(_ failure: CQLError, _ statement: AuditedStatement) {
+    mutating func fail(_ failure: CQLError, _ statement: AuditedStatement) {
         kind =
             switch failure {
             case .unauthorized: .unauthorizedAttempt

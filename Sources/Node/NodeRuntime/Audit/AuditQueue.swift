@@ -59,6 +59,13 @@ final class AuditQueue: Sendable {
         if !enqueue(line, upTo: blocksWhenFull ? 2 * byteLimit : byteLimit) { drop(1) }
     }
 
+    var mustWait: Bool { blocksWhenFull && state.withLock { $0.byteCount >= byteLimit && !$0.isClosing } }
+
+    /// Enqueues the line of a request that has begun while `mustWait` was false. The requests in flight bound such lines.
+    func addAdmitted(_ line: [UInt8]) {
+        if !enqueue(line, upTo: blocksWhenFull ? .max : byteLimit) { drop(1) }
+    }
+
     private func enqueue(_ line: [UInt8], upTo limit: Int) -> Bool {
         state.withLock { state in
             guard state.byteCount < limit || state.isClosing else { return false }

@@ -151,6 +151,13 @@ package final class StatementService: @unchecked Sendable {
         for request in running.byNumber.values { request.cancellation?.endWait() }
     }
 
+    /// Subjects the aggregates of a connection to the timeout of a scan again, because nobody may be waiting for them.
+    package func endLongReads(of connection: any CancellationRecipient) {
+        for request in running.byNumber.values where request.recipient?.connection === connection {
+            request.cancellation?.leaveUnattended()
+        }
+    }
+
     /// Logs a failure if it is a server error.
     package func note(_ failure: CQLError) {
         guard case .serverError(let message) = failure,

@@ -33,7 +33,11 @@ package struct ShellOptions: Sendable {
     package var usesTLS = false
     package var security = ShellSecurity()
     package var connectTimeout: Duration = .seconds(5)
-    package var requestTimeout: Duration = .seconds(10)
+    package var requestTimeout: Duration = .seconds(10) {
+        didSet { waitsForAggregates = false }
+    }
+    /// Whether an aggregate may outlast the timeout while the server shows progress. Not if the user has set one.
+    package private(set) var waitsForAggregates: Bool = true
     package var resultFormat: ResultFormat = .table
     /// Whether CSV output prefixes an apostrophe to text that a spreadsheet would evaluate.
     package var escapesFormulas: Bool = false

@@ -12,7 +12,7 @@ extension ShellSession {
         do {
             let isTraced: Bool = settings.isTracing && !readsTraces(statement)
             let requestOptions: QueryOptions = queryOptions
-            let result = try await client.query(statement, options: requestOptions, isTraced: isTraced)
+            let result: QueryResult = try await firstPage(of: statement, requestOptions, isTraced: isTraced, client)
             if case .schemaChange = result.outcome { schema = SchemaNames(client) }
             var displayState = ResultDisplayState(result)
             if case .rows(let rows) = result.outcome {

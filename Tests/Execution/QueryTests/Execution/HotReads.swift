@@ -37,7 +37,7 @@ extension HotReads {
                     let body: [UInt8] = writer.array()
                     let parameters = try ExecuteRequest(decoding: body.span.bytes, version: .v4).parameters
                     let outcome = try body.withUnsafeBytes {
-                        try executor.readFast(
+                        try executor.hotPath.read(
                             statement, FastRequest(parameters, body: $0, version: .v4), observer: observer,
                             into: &writer)
                     }

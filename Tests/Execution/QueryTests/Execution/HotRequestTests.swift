@@ -27,7 +27,7 @@ import Testing
                         var request = FastRequest(QueryParameters(consistency: .one), body: body, version: .v5)
                         var output = ByteWriter()
                         guard let statement = executor.fastStatement(text: body, keyspace: "ks", &request),
-                            case .replied = try executor.readFast(
+                            case .replied = try executor.hotPath.read(
                                 statement, request, observer: Observer(), into: &output)
                         else { return false }
                         return true
@@ -69,7 +69,7 @@ import Testing
                 let request = try ExecuteRequest(decoding: body.span.bytes, version: .v5)
                 let statement = try #require(executor.fastStatement(insert))
                 let outcome = try body.withUnsafeBytes {
-                    try executor.writeFast(
+                    try executor.hotPath.write(
                         statement, FastRequest(request.parameters, body: $0, version: .v5), observer: Observer())
                 }
                 if case .notFast = outcome { Issue.record("a write with a keyspace takes the general way") }

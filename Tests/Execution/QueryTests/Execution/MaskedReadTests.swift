@@ -148,11 +148,4 @@ import Testing
         let open = "UPDATE p SET pin = 3 WHERE id = 1 AND c = 2 IF note = 'x'"
         #expect(try node.rows(open, [], Self.context(.masked)) == ["true"])
     }
-
-    @Test func onlyWhatConcernsMaskedColumnsLeavesTheHotPath() throws {
-        let sandbox = try PlanSandbox("CREATE TABLE t (k int PRIMARY KEY, v int MASKED WITH DEFAULT, w int)")
-        #expect(try sandbox.prepare("SELECT w FROM t WHERE k = ?").mayRunInline)
-        #expect(try sandbox.prepare("SELECT v FROM t WHERE k = ?").mayRunInline == false)
-        #expect(try sandbox.prepare("SELECT * FROM t WHERE k = ?").mayRunInline == false)
-    }
 }

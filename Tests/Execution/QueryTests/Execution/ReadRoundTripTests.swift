@@ -24,19 +24,26 @@ import Testing
 
     private func list(_ numbers: some Sequence<Int>) -> String { numbers.map(String.init).joined(separator: ", ") }
 
+    /// One row in 40 matches, so that the index costs less than a scan.
     @Test func aThousandRowsByKeyOrByIndexShareTheirRequests() throws {
         let cluster = try ClusterUnderTest(
-            nodes: 6, formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int)", "CREATE INDEX ON t (v)")
+            nodes: 6, formats: .newest, "CREATE TABLE t (k int, c int, v int, PRIMARY KEY (k, c))",
+            "CREATE INDEX ON t (v)")
         for start in stride(from: 0, to: 1_000, by: 50) {
-            try cluster.run("UPDATE t SET v = 1 WHERE k IN (\(list(start..<(start + 50))))", .all)
+            let keys = list(start..<(start + 50))
+            try cluster.run("UPDATE t SET v = 1 WHERE k IN (\(keys)) AND c = 0", .all)
+            try cluster.run("UPDATE t SET v = 2 WHERE k IN (\(keys)) AND c IN (\(list(1..<40)))", .all)
         }
+        #expect(try cluster.rows("EXPLAIN SELECT k FROM t WHERE v = 1").contains { $0.contains("Choose the index") })
         for level in [Consistency.one, .quorum] {
-            let byKey = try roundTrips("SELECT k FROM t WHERE k IN (\(list(0..<1_000)))", level, cluster)
+            let byKey = try roundTrips("SELECT k FROM t WHERE k IN (\(list(0..<1_000))) AND c = 0", level, cluster)
             #expect(byKey.rows == (0..<1_000).map(String.init))
             #expect(byKey.count == 1)
-            let byIndex = try roundTrips("SELECT k FROM t WHERE v = 1", level, cluster, pageSize: 5_000)
-            #expect(byIndex.rows.sorted() == byKey.rows.sorted())
-            #expect(byIndex.count <= 4)
+            for pageSize in [1_000, 5_000] {
+                let byIndex = try roundTrips("SELECT k FROM t WHERE v = 1", level, cluster, pageSize: pageSize)
+                #expect(byIndex.rows.sorted() == byKey.rows.sorted())
+                #expect(byIndex.count <= 3)
+            }
         }
     }
 

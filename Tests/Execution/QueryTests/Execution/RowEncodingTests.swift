@@ -216,10 +216,10 @@ extension ShardExecutor {
         guard let fast = fastStatement(statement) else { return [] }
         let outcome: FastOutcome = try body.withUnsafeBytes {
             var request = FastRequest(parameters, body: $0, version: .v5)
-            return bind(&request, fast) ? try writeFast(fast, request, observer: NobodyWaits()) : .notFast
+            return hotPath.bind(&request, fast) ? try hotPath.write(fast, request, observer: NobodyWaits()) : .notFast
         }
         switch outcome {
-        case .written, .pending: return buffers.mutation.array()
+        case .written, .pending: return hotPath.buffers.mutation.array()
         default: return []
         }
     }

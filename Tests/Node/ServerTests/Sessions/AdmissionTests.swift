@@ -74,7 +74,8 @@ import Testing
         "BEGIN TRANSACTION SELECT c FROM k.c WHERE k IN (1, 2, 3, 4, 5, 6, 7, 8, 9); COMMIT TRANSACTION",
         "BEGIN TRANSACTION SELECT c FROM k.c WHERE k = 1 AND c IN (\((0..<300).map(String.init).joined(separator: ","))); "
             + "COMMIT TRANSACTION",
-        "SELECT c FROM k.c WHERE v = 'common'", "BEGIN TRANSACTION SELECT * FROM k.l WHERE k = 1; COMMIT TRANSACTION",
+        "SELECT c FROM k.c WHERE k = 2 AND v = 'common'",
+        "BEGIN TRANSACTION SELECT * FROM k.l WHERE k = 1; COMMIT TRANSACTION",
         "BEGIN TRANSACTION UPDATE k.c SET v = '\(String(repeating: "v", count: 9_000))' "
             + "WHERE k = 1 AND c IN (1, 2, 3); COMMIT TRANSACTION",
         "UPDATE k.c SET v = '\(String(repeating: "v", count: 30_000))' WHERE k = 1 AND c IN (1, 2, 3)",
@@ -87,7 +88,7 @@ import Testing
             if text.contains("common") {
                 try await nodes.query(
                     "CREATE INDEX ON k.c (v)",
-                    "UPDATE k.c SET v = 'common' WHERE k = 2 AND c IN (\((0..<200).map(String.init).joined(separator: ",")))"
+                    "UPDATE k.c SET v = 'common' WHERE k = 2 AND c IN (\((0..<400).map(String.init).joined(separator: ",")))"
                 )
             }
             _ = try await wire.query("CREATE TABLE k.l (k int PRIMARY KEY, v text, l list<int>)")
@@ -211,7 +212,7 @@ import Testing
         let request = try BatchRequest(decoding: body.span.bytes, version: .v4)
         var writes: [SplitWrite] = []
         while writes.count < 3_000 {
-            executor.beginTurn()
+            executor.hotPath.beginTurn()
             guard let write = body.withUnsafeBytes({ executor.splitter.splitBatch(request, $0, .v4, nil) }) else {
                 break
             }

@@ -55,6 +55,8 @@ import Testing
         "UPDATE k.w SET at = toTimestamp(now()) WHERE k = ? AND c = 2", "DELETE FROM k.w WHERE k = ? AND c > 7",
         "DELETE v FROM k.w WHERE k IN (?, 3) AND c = 3",
         "UPDATE k.t SET v = ? WHERE id IN (1, 2, 3, 4, 5)",
+        "UPDATE k.t USING TIMEOUT 5s SET v = ? WHERE id IN (6, 7)",
+        "UPDATE k.t USING TIMEOUT 5s SET v = ? WHERE id = 8",
     ]
 
     private static let reads = [
@@ -65,8 +67,30 @@ import Testing
         "SELECT count(*), sum(v) FROM k.w WHERE k = ?", "SELECT count(*) FROM k.w WHERE k = 9 AND c > ?",
         "SELECT c FROM k.w WHERE k = 1 AND v = ? ALLOW FILTERING",
         "SELECT c, max(v) FROM k.w WHERE k = ? GROUP BY k, c", "SELECT DISTINCT k, s FROM k.w WHERE k = ?",
-
+        "SELECT v FROM k.t WHERE id = ? USING TIMEOUT 5s", "SELECT * FROM k.w WHERE k = ? USING TIMEOUT 1m",
+        "SELECT v FROM k.t WHERE id IN (?)", "SELECT * FROM k.w WHERE k IN (?)",
     ]
+
+    @Test(arguments: ["1", "3"]) func aBoundListWithOneKeyIsAPlainRead(replication: String) throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: replication, shardCount: 2) { nodes in
+            let client = Client(nodes: nodes, wire: try await nodes.cluster.clients.start(on: nodes[0]))
+            _ = try await client.wire.query("CREATE TABLE k.w (k int, c int, v int, PRIMARY KEY (k, c))")
+            try await nodes.letTimePass(.seconds(1))
+            for key: UInt8 in 1...6 {
+                let list: [BoundValue] = [.bytes([0, 0, 0, 1, 0, 0, 0, 4, 0, 0, 0, key])]
+                try await client.pages("UPDATE k.w SET v = \(key) WHERE k IN ? AND c IN (1, 2, 3)", list)
+                for text in ["SELECT * FROM k.w WHERE k IN ?", "SELECT * FROM k.w WHERE k IN ? AND c = 2"] {
+                    let expected = try await client.pages(text, list, isTraced: true, pageSize: 2)
+                    #expect(try await client.pages(text, list, pageSize: 2) == expected && !expected[0].isEmpty)
+                }
+            }
+            let select = try await client.wire.prepare("SELECT * FROM k.w WHERE k IN ? AND c = 2")
+            for bytes: [UInt8] in [[0, 0, 0, 1, 0, 0, 0, 3, 0, 0, 1], [0, 0, 0, 2, 0, 0, 0, 4, 0, 0, 0, 1]] {
+                client.wire.send(client.wire.executions(select, [[.bytes(bytes)]]))
+                #expect(try await client.wire.next().error?.code == 0x2200)
+            }
+        }
+    }
 
     @Test func oneNamedValueCanFillSeveralColumns() throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in

@@ -40,6 +40,31 @@ import Testing
         return (status, terminal.errors, log.texts.withLock { $0 })
     }
 
+    /// The server never answers the count, and lists it with its progress twice.
+    @Test(arguments: [false, true]) func anAggregateIsAwaitedWhileItMakesProgress(hasOwnTimeout: Bool) throws {
+        let log = Log()
+        let fake = try FakeWorld(
+            FakeBehaviour { request in
+                guard request.text.contains("progress_percent") else {
+                    return request.text.contains("count") ? .silence : .void
+                }
+                let count = log.texts.withLock {
+                    $0.append(request.text)
+                    return $0.count
+                }
+                return .rows([("progress_percent", .int)], count < 3 ? [[[0, 0, 0, 9]]] : [])
+            })
+        var options = ShellOptions()
+        (options.hostName, options.statements) = (fake.address.hostText, "SELECT count(*) FROM t;")
+        if hasOwnTimeout { options.requestTimeout = .seconds(10) }
+        let terminal = FakeTerminal()
+        let status = try fake.run { [options] host in
+            await ShellProgram.run(options: options, terminal: terminal, files: FakeFiles([:]), host: host)
+        }
+        #expect(status == 2 && terminal.errors.contains("OperationTimedOut"))
+        #expect(log.texts.withLock { $0.count } == (hasOwnTimeout ? 0 : 3))
+    }
+
     private static let script = "SELECT 1;\nSELECT 2;\nSELECT 3;\nINSERT INTO t (k) VALUES (4);\n"
 
     private func words(_ source: String) -> String {

@@ -5,7 +5,7 @@ struct InFlightRequests {
     private(set) var count = 0
     /// The number of requests whose tasks have not started.
     private(set) var unstartedCount = 0
-    /// The number of requests on the general path or in a queue.
+    /// The number of requests on the general path or in a queue, and of those that have timed out but not ended.
     var deferredCount: Int = 0
     /// Whether the client wants overload errors instead of backpressure.
     var throwsOnOverload = false

@@ -31,6 +31,8 @@ struct QueuedRequest {
     var isSampled: Bool = false
     /// Whether the hot path has charged it to the rate limits.
     var isCharged: Bool = false
+    /// How much of its own timeout it has used on the hot path.
+    var spentNanoseconds: UInt64 = 0
     /// Set for a read on the general path.
     var forecast: ReadForecast?
     var changesKeyspace: Bool = false

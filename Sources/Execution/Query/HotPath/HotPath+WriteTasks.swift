@@ -6,31 +6,33 @@ import Primitives
 import Storage
 
 /// Writes that the hot path has encoded, and that need a task because they wait for a read, a lock or the batchlog.
-extension ShardExecutor {
+extension HotPath {
     /// Continues the write whose mutation is in the buffer, for a table with counters or views.
     @inline(never)
     func continueInTask(
-        _ statement: FastStatement, _ token: Token, _ level: Consistency, _ observer: any FastObserver, _ tag: UInt64
+        _ statement: FastStatement, _ token: Token, _ request: FastRequest, _ observer: any FastObserver
     ) -> FastOutcome {
+        let (level, tag): (Consistency, UInt64) = (request.parameters.consistency, request.tag)
         // The general path keeps writes to a table with a change feed from overlapping a truncation.
         if statement.store.writeStages.contains(.feed) { return .notFast }
         let mutation: [UInt8] = buffers.mutation.array()
         guard statement.isCounter else {
             let work = PartitionWork(table: statement.table, key: buffers.key.array(), token: token, mutation: mutation)
-            return continueInTask(work, level, .simple, schemaEpoch: catalog.epoch, observer, tag)
+            return continueInTask(
+                work, level, .simple, schemaEpoch: configuration.catalog.epoch, request.deadline, observer, tag)
         }
-        let deadline: Deadline = Deadline(configuration.timeouts.counterWrite, time)
+        let deadline: Deadline = request.deadline ?? Deadline(configuration.timeouts.counterWrite, time)
         return startWriteTask(byteCount: mutation.count, observer, tag) { [writer, table = statement.table] in
             try await writer.writeCounters(encoded: mutation, to: table, token, level, deadline)
         }
     }
 
     func continueInTask(
-        _ work: PartitionWork, _ level: Consistency, _ kind: WriteKind, schemaEpoch: UInt64,
+        _ work: PartitionWork, _ level: Consistency, _ kind: WriteKind, schemaEpoch: UInt64, _ deadline: Deadline?,
         _ observer: any FastObserver, _ tag: UInt64
     ) -> FastOutcome {
         let options: CoordinatedWriteOptions = CoordinatedWriteOptions(
-            level: level, kind: kind, deadline: Deadline(configuration.timeouts.write, time), trace: nil,
+            level: level, kind: kind, deadline: deadline ?? Deadline(configuration.timeouts.write, time), trace: nil,
             ticket: WriteTicket(.client, schemaEpoch: schemaEpoch))
         return startWriteTask(byteCount: work.mutation?.count ?? 0, observer, tag) { [writer] in
             try await writer.writeOnShard([work], options)
@@ -53,11 +55,5 @@ extension ShardExecutor {
             observer.coordinatedWriteEnded(tag, failure)
         }
         return .pending
-    }
-
-    /// Whether so many requests of the hot path are waiting that further ones should stay in their sessions' queues.
-    package var isCongested: Bool {
-        writeTaskCount > 1_024 || store.loader.activeCount > 256
-            || coordination.rowReads.activeCount &+ coordination.writes.activeCount > 8_192
     }
 }

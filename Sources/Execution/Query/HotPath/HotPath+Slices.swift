@@ -4,25 +4,17 @@ import Coordination
 import DataModel
 import Environment
 import Primitives
-public import Storage
+import Storage
 
 /// Reads a page of one partition without a task. Either the local data is in memory, and is sufficient or is
 /// compared with other replicas' digests, or this node is not a replica (`FetchedRead`).
 ///
 /// It never fails. Errors, long reads and warnings fall back to the general path, which repeats the read.
-extension ShardExecutor {
+extension HotPath {
     /// The number of `SelectRun.drive` calls without yielding: enough for 5,000 small rows, or 1,000 that need merging.
     /// A read that also computes a digest gets a quarter of that, and at most `digestStepLimit` steps for the digest.
     private static let sliceTurnLimit = (local: 8, compared: 2)
     private static var digestStepLimit: Int { internalLimit(2_048, small: 8) }
-
-    /// Called when a group of requests that arrived together starts to run.
-    @inlinable
-    package func beginTurn() { turnStepCount = 0 }
-
-    /// Whether the group's requests have taken about a millisecond, so that its remaining requests must wait.
-    @inlinable
-    package var isTurnOver: Bool { turnStepCount >= ReadCursor.stepsPerYield }
 
     @inline(never)
     func readSlice(
@@ -43,13 +35,13 @@ extension ShardExecutor {
         guard let (command, page) = try? bindSlice(statement, request, token) else { return .notFast }
         if plan.localPosition < 0 || coordination.view.readsElsewhere(plan, at: level) {
             guard plan.canFetch(at: level) else { return .notFast }
-            return ReplicaFetcher(executor: self).fetchPage(statement, request, plan, command, page, observer)
+            return ReplicaFetcher(hotPath: self).fetchPage(statement, request, plan, command, page, observer)
         }
         lendRows(to: run)
         defer { reclaimRows(from: run) }
         run.restart(page, nowMicroseconds: time.wallMicroseconds)
         let cursor: ReadCursor = statement.store.cursor(command, selecting: run.selection(in: statement.store))
-        let turns: (local: Int, compared: Int) = ShardExecutor.sliceTurnLimit
+        let turns: (local: Int, compared: Int) = HotPath.sliceTurnLimit
         guard let hasMore = drive(run, cursor, request, turnLimit: isLocalRead ? turns.local : turns.compared) else {
             cursor.abandon()
             // Only a task loads several blocks at once.
@@ -134,7 +126,7 @@ extension ShardExecutor {
         run.restart(options, nowMicroseconds: nowMicroseconds)
         run.tombstones.add(page.omitted.tombstoneCount)
         let cursor: ReadCursor = MergedPage(pages: [page], covered: nil).cursor(isReversed: run.plan.isReversed)
-        guard let hasMore = drive(run, cursor, request, turnLimit: ShardExecutor.sliceTurnLimit.local) else {
+        guard let hasMore = drive(run, cursor, request, turnLimit: HotPath.sliceTurnLimit.local) else {
             return false
         }
         if let last = page.covered?.clustering {
@@ -201,7 +193,7 @@ extension ShardExecutor {
             buffers.pageWriter(for: pageRequest),
             statement.store.unmeteredCursor(pageRequest.command(for: statement.store))
         )
-        let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepLimit: ShardExecutor.digestStepLimit)
+        let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepLimit: HotPath.digestStepLimit)
         turnStepCount &+= writer.stepCount
         guard progress == .finished, !writer.hasTooManyTombstones else { return .notFast }
         let page: ReadPage = writer.page()
@@ -216,7 +208,8 @@ extension ShardExecutor {
         if request.partCount == 0 { pending.request.write(request.body) }
         let parameters = RowReads.Parameters(
             table: pageRequest.table, token: command.partitions.start.token, group: group,
-            speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
+            speculation: statement.speculation, slot: statement.slot,
+            timeoutMilliseconds: readMilliseconds(for: request))
         coordination.rowReads.begin(
             pending, parameters, plan, pageRequest, page, position: max(position, cursor.lastPosition), alive: alive,
             observer: observer, tag: request.tag)

@@ -8,11 +8,11 @@ import Storage
 /// Single-row reads, copied directly from memory into the response.
 ///
 /// Hot: `Benchmarks/InProcess` counts their instructions and allocations.
-extension ShardExecutor {
+extension HotPath {
     /// Executes a read if it is simple enough.
     ///
     /// - Parameter observer: notified of completion if the outcome is `.pending`, always after this call returns.
-    public func readFast(
+    public func read(
         _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver, into output: inout ByteWriter
     ) throws -> FastOutcome {
         guard request.isSupported, statement.isRead else { return .notFast }
@@ -125,7 +125,7 @@ extension ShardExecutor {
         let isLeftOut: Bool = coordination.view.readsElsewhere(plan, at: level)
         guard plan.canCompareLocally(at: level), !isLeftOut else {
             guard plan.localPosition < 0 || isLeftOut else { return .notFast }
-            return ReplicaFetcher(executor: self).fetchRow(statement, request, plan, token, observer)
+            return ReplicaFetcher(hotPath: self).fetchRow(statement, request, plan, token, observer)
         }
         let (group, alive) = (plan.readGroup(level), coordination.view.alive(of: plan))
         guard group.isMet(by: alive) else {
@@ -142,7 +142,8 @@ extension ShardExecutor {
             graceStart: statement.table.definition.options.graceStart(at: now))
         let parameters = RowReads.Parameters(
             table: statement.table.definition.id, token: token, group: group,
-            speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
+            speculation: statement.speculation, slot: statement.slot,
+            timeoutMilliseconds: readMilliseconds(for: request))
         do {
             try respond(result, statement, request, now: nowMicroseconds, into: &pending.reply)
             if request.partCount == 0 { pending.request.write(request.body) }

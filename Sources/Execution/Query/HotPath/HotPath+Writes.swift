@@ -9,11 +9,11 @@ import Storage
 /// Writes to one partition, encoded directly from the request's bytes into the memtable.
 ///
 /// Hot: `Benchmarks/InProcess` counts their instructions and allocations.
-extension ShardExecutor {
+extension HotPath {
     /// Executes a write if it is simple enough.
     ///
     /// - Parameter observer: notified of completion if the outcome is `.pending`, possibly before this call returns.
-    public func writeFast(
+    public func write(
         _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver
     ) throws -> FastOutcome {
         guard request.isSupported, !statement.isRead else { return .notFast }
@@ -30,16 +30,16 @@ extension ShardExecutor {
         guard let times = try times(statement, token, request.parameters.timestamp),
             try encodeMutation(statement, token, times)
         else { return .notFast }
-        if statement.isCounter { return continueInTask(statement, token, level, observer, request.tag) }
+        if statement.isCounter { return continueInTask(statement, token, request, observer) }
         guard plan.canWriteLocally(at: level) else {
-            return try writeWithPeers(statement, plan, level, observer, request.tag)
+            return try writeWithPeers(statement, plan, level, writeMilliseconds(for: request), observer, request.tag)
         }
         do throws(ReplicaError) {
             // Planned and applied in one iteration of the event loop, so the ticket needs no epochs.
             var ticket: WriteTicket = WriteTicket(.client)
             ticket.isSoleReplica = true
             guard let position = try replica.writeImmediately(buffers.mutation.span, to: statement.store, ticket) else {
-                return continueInTask(statement, token, level, observer, request.tag)
+                return continueInTask(statement, token, request, observer)
             }
             return .written(position)
         } catch {
@@ -87,15 +87,15 @@ extension ShardExecutor {
 
     @inline(never)
     private func writeWithPeers(
-        _ statement: FastStatement, _ plan: ReplicaPlan, _ level: Consistency, _ observer: any FastObserver,
-        _ tag: UInt64
+        _ statement: FastStatement, _ plan: ReplicaPlan, _ level: Consistency, _ timeoutMilliseconds: UInt32,
+        _ observer: any FastObserver, _ tag: UInt64
     ) throws -> FastOutcome {
         let buffers: FastBuffers = self.buffers
         if coordination.writes.mustWait(byteCount: buffers.mutation.count, plan, level) { return .noRoom }
         do {
             try coordination.writes.write(
                 buffers.mutation.span, to: statement.store, plan, level, .simple,
-                timeoutMilliseconds: writeTimeoutMilliseconds, observer: observer, tag: tag)
+                timeoutMilliseconds: timeoutMilliseconds, observer: observer, tag: tag)
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
         return .pending
     }
