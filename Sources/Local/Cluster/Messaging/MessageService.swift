@@ -46,6 +46,10 @@ package final class MessageService: Messenger, Sendable {
         health.conditions(of: nodes, at: context.host.time.monotonicNanoseconds)
     }
 
+    package func laggards(among members: [Member]) -> Laggards {
+        health.laggards(among: members, local: context.identity.node, at: context.host.time.monotonicNanoseconds)
+    }
+
     package var address: SocketAddress? { listener.withLock { $0?.address } }
 
     /// Stops listening, closes all connections, and fails pending requests with `.closed`.

@@ -62,8 +62,8 @@ package protocol Messenger: Sendable {
     /// called at startup, before messages arrive.
     func handle(_ verb: Verb, _ handler: @escaping @Sendable (IncomingMessage) async throws -> [UInt8])
 
-    /// Returns the health of each node, as `PeerHealth` estimates it.
-    func conditions(of nodes: [NodeID]) -> [PeerCondition]
+    /// Returns the members that `PeerHealth` finds far behind.
+    func laggards(among members: [Member]) -> Laggards
 
     /// The formats that all nodes understand.
     var formats: FormatVersion { get }
@@ -72,20 +72,5 @@ package protocol Messenger: Sendable {
 extension Messenger {
     package var formats: FormatVersion { .newest }
 
-    package func conditions(of nodes: [NodeID]) -> [PeerCondition] { nodes.map { _ in PeerCondition() } }
-
-    /// Returns the members that are far behind the best of their datacenter, and those of them whose disk hangs.
-    package func laggards(among members: [Member]) -> Laggards {
-        var found = Laggards()
-        for peers in Dictionary(grouping: members.filter { $0.state != .left }, by: \.datacenter).values {
-            let all: [PeerCondition] = conditions(of: peers.map(\.id))
-            var best = PeerCondition.Yardstick()
-            for condition in all { best.include(condition) }
-            for (peer, condition) in zip(peers, all) {
-                if condition.lag(behind: best) >= PeerCondition.farBehindNanoseconds { found.slow.insert(peer.id) }
-                if condition.isStalled { found.stalled.insert(peer.id) }
-            }
-        }
-        return found
-    }
+    package func laggards(among members: [Member]) -> Laggards { Laggards() }
 }

@@ -10,6 +10,8 @@ package struct HealthEstimate: Sendable {
     private static let halfLifeNanoseconds: UInt64 = 2_000_000_000
     /// How long a missing answer makes a node silent if nothing else is heard of it.
     private static let silenceNanoseconds: UInt64 = 3_000_000_000
+    /// How long a sample that nothing renews can serve as a yardstick.
+    private static let recentNanoseconds: UInt64 = 3_000_000_000
     static let probeIntervalNanoseconds: UInt64 = 250_000_000
     /// The interval for a node that seems healthy, but gets no reads.
     private static let quietProbeIntervalNanoseconds: UInt64 = 1_000_000_000
@@ -18,16 +20,24 @@ package struct HealthEstimate: Sendable {
         private var nanoseconds: UInt64 = 0
         private var time: UInt64 = 0
         private var latestNanoseconds: UInt64?
+        private var recentUntil: UInt64 = 0
 
         /// - Parameter isLowerBound: such a sample must not make the node the yardstick for peers that have answered.
         mutating func add(_ sample: UInt64, isLowerBound: Bool = false, at now: UInt64) {
             latestNanoseconds = isLowerBound ? latestNanoseconds.map { max($0, sample) } : sample
+            if !isLowerBound { recentUntil = now + recentNanoseconds }
             if sample >= decayed(at: now) { (nanoseconds, time) = (sample, now) }
         }
 
         func delay(at now: UInt64) -> PeerCondition.Delay {
             let current: UInt64 = decayed(at: now)
             return PeerCondition.Delay(current, yardstick: latestNanoseconds.map { max($0, current) } ?? .max)
+        }
+
+        /// Like `delay`, for times that routine probes do not measure. If all nodes have slowed down since the last
+        /// sample, it would make those with newer ones seem slow.
+        func recentDelay(at now: UInt64) -> PeerCondition.Delay {
+            now < recentUntil ? delay(at: now) : PeerCondition.Delay(decayed(at: now))
         }
 
         private func decayed(at now: UInt64) -> UInt64 {
@@ -60,8 +70,6 @@ package struct HealthEstimate: Sendable {
     private var reads = Peak()
     private var writes = Peak()
     private var disk = Peak()
-    /// Only probes show the disk, and a node that gets reads gets none. An old reading would make the others look slow.
-    private var diskKnownUntil: UInt64 = 0
     private var fastestNanoseconds: UInt64 = HealthEstimate.ceilingNanoseconds
     private var probedAt: UInt64 = 0
     private var answeredAt: UInt64?
@@ -84,10 +92,7 @@ package struct HealthEstimate: Sendable {
         if !times.isOfNewConnection {
             worst.add(max(times.reads.nanoseconds ?? 0, times.writes.nanoseconds ?? 0), at: now)
         }
-        if let mean = times.disk.nanoseconds {
-            disk.add(mean, at: now)
-            diskKnownUntil = now + HealthEstimate.silenceNanoseconds
-        }
+        if let mean = times.disk.nanoseconds { disk.add(mean, at: now) }
         if times.hasAnswer { (answeredAt, silentUntil) = (now, 0) }
         let isQuiet: Bool = answeredAt.map { now >= $0 + HealthEstimate.ceilingNanoseconds } ?? true
         if times.isUnreachable || times.hasMissingAnswer && isQuiet {
@@ -99,9 +104,8 @@ package struct HealthEstimate: Sendable {
         let ceiling: UInt64 = HealthEstimate.ceilingNanoseconds
         return PeerCondition(
             reads: reads.delay(at: now),
-            writes: isStalled ? PeerCondition.Delay(ceiling, yardstick: ceiling) : writes.delay(at: now),
-            disk: now < diskKnownUntil ? disk.delay(at: now) : PeerCondition.Delay(disk.delay(at: now).nanoseconds),
-            worstNanoseconds: worst.nanoseconds(at: now), isSilent: now < silentUntil,
+            writes: isStalled ? PeerCondition.Delay(ceiling, yardstick: ceiling) : writes.recentDelay(at: now),
+            disk: disk.recentDelay(at: now), worstNanoseconds: worst.nanoseconds(at: now), isSilent: now < silentUntil,
             isStalled: isStalled)
     }
 

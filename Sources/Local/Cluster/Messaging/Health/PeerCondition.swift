@@ -5,7 +5,7 @@
 package struct PeerCondition: Sendable, Equatable {
     package struct Delay: Sendable, Equatable {
         package let nanoseconds: UInt64
-        /// What other nodes are compared with. It does not decay below the last sample, and is `.max` without one.
+        /// What other nodes are compared with. It does not decay below the last sample, and is `.max` without a valid one.
         let yardstick: UInt64
 
         init(_ nanoseconds: UInt64 = 0, yardstick: UInt64 = .max) {

@@ -42,6 +42,22 @@ package final class PeerHealth: Sendable {
         state.withLock { state in nodes.map { state.estimates[$0]?.condition(at: now) ?? PeerCondition() } }
     }
 
+    /// Returns the members that are far behind the best peer of their datacenter, and those of them whose disk hangs.
+    /// This node is no yardstick, because its own requests cross no link.
+    func laggards(among members: [Member], local: NodeID, at now: UInt64) -> Laggards {
+        var found = Laggards()
+        for peers in Dictionary(grouping: members.filter { $0.state != .left }, by: \.datacenter).values {
+            let all: [PeerCondition] = conditions(of: peers.map(\.id), at: now)
+            var best = PeerCondition.Yardstick()
+            for (peer, condition) in zip(peers, all) where peer.id != local { best.include(condition) }
+            for (peer, condition) in zip(peers, all) {
+                if condition.lag(behind: best) >= PeerCondition.farBehindNanoseconds { found.slow.insert(peer.id) }
+                if condition.isStalled { found.stalled.insert(peer.id) }
+            }
+        }
+        return found
+    }
+
     /// Returns this node's lag, by which it leaves its reads and counter updates to other replicas.
     ///
     /// That costs a round trip, so the measure is the median peer and not the best. Without samples of any peer, it is
