@@ -83,6 +83,11 @@ extension ShardReader {
         for index in estimates.indices {
             // An index that cannot count its entries here, as while it is being built, must not cause a scan.
             estimates[index].count = estimates[index].supportedCount
+            if !leaves[index].lookup.isInRingOrder, !leaves[index].index.target.namesPartitions {
+                // The entries of one or two partitions, such as a day's events, tell nothing about other shards.
+                let partitionRowCount: Int = Int(density.rowCount / max(1, density.partitionCount))
+                estimates[index].count -= min(estimates[index].count, 2 * partitionRowCount)
+            }
             guard estimates[index].isExact || leaves[index].lookup.isInRingOrder else { continue }
             estimates[index].total = max(1, Int(Double(estimates[index].total) * sampledShare))
         }

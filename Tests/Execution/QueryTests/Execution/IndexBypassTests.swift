@@ -71,6 +71,21 @@ import Testing
                 == cluster.rows("SELECT * FROM plain WHERE v = 9 ALLOW FILTERING"))
     }
 
+    @Test func aRangeOfValuesInOnePartitionIsLookedUp() throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 1, shards: 8, replication: ClusterUnderTest.simple(1), formats: .newest,
+            "CREATE TABLE t (day int, c int, at int, PRIMARY KEY (day, c))", "CREATE INDEX ON t (at) USING 'sai'")
+        for day in 0..<48 {
+            try cluster.run("UPDATE t SET at = \(day) WHERE day = \(day) AND c IN (\(Self.list(0..<300)))", .all)
+        }
+        func isScanned(_ days: Range<Int>) throws -> Bool {
+            try cluster.rows("EXPLAIN SELECT c FROM t WHERE at >= \(days.lowerBound) AND at < \(days.upperBound)")
+                .contains { $0.contains("Choose the scan") }
+        }
+        #expect(try (0..<48).filter { try isScanned($0..<($0 + 1)) } == [])
+        #expect(try isScanned(0..<48))
+    }
+
     @Test func entriesThatMayNotMatchCauseNoScan() throws {
         let cluster = try ClusterUnderTest(
             nodes: 1, replication: ClusterUnderTest.simple(1), formats: .newest,
