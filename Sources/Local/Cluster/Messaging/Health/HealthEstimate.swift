@@ -109,6 +109,9 @@ package struct HealthEstimate: Sendable {
             isStalled: isStalled)
     }
 
+    /// The yardstick for writes, however old its sample is.
+    func formerWriteNanoseconds(at now: UInt64) -> UInt64 { writes.delay(at: now).yardstick }
+
     /// Whether the node says that its disk is slow. The disks of the others must then stay known.
     func hasSlowDisk(at now: UInt64) -> Bool { disk.delay(at: now).nanoseconds > PeerCondition.readSlackNanoseconds }
 

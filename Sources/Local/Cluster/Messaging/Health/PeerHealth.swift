@@ -66,15 +66,24 @@ package final class PeerHealth: Sendable {
         var all: [PeerCondition] = conditions(of: peers + [local], at: now)
         guard let own = all.popLast(), !all.isEmpty else { return 0 }
         if own.isStalled { return all.contains { !$0.isStalled } ? HealthEstimate.ceilingNanoseconds : 0 }
-        func lag(_ delay: KeyPath<PeerCondition, PeerCondition.Delay>) -> UInt64 {
-            let known: [UInt64] = all.map { $0[keyPath: delay].yardstick }.filter { $0 != .max }.sorted()
+        var writeTimes: [UInt64] = all.map(\.writes.yardstick)
+        // A node that is far behind leaves its writes to others, and then gets no new samples of them.
+        if writeTimes.allSatisfy({ $0 == .max }) {
+            writeTimes = state.withLock { state in
+                peers.compactMap { state.estimates[$0]?.formerWriteNanoseconds(at: now) }
+            }
+        }
+        func lag(_ delay: PeerCondition.Delay, _ yardsticks: [UInt64]) -> UInt64 {
+            let known: [UInt64] = yardsticks.filter { $0 != .max }.sorted()
             let usual: UInt64 =
                 known.isEmpty
                 ? HealthEstimate.ceilingNanoseconds / 2 - PeerCondition.farBehindNanoseconds
                 : 2 * known[(known.count - 1) / 2]
-            return max(own[keyPath: delay].nanoseconds, usual) - usual
+            return max(delay.nanoseconds, usual) - usual
         }
-        return max(lag(\.reads), lag(\.writes), lag(\.disk))
+        return max(
+            lag(own.reads, all.map(\.reads.yardstick)), lag(own.writes, writeTimes),
+            lag(own.disk, all.map(\.disk.yardstick)))
     }
 
     /// Returns the peer whose probe is most overdue, if one may be sent now.
