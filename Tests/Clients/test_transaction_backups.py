@@ -115,7 +115,8 @@ def test_a_batch_is_not_restored_without_the_plain_deletion_before_it(cluster, t
 def test_a_time_at_which_a_datacenter_was_lost_is_restored_with_a_warning(tmp_path):
     (tmp_path / "backups").mkdir()
     cluster, url = MartletCluster(tmp_path / "cluster"), f"file://{tmp_path}/backups"
-    cluster.up("--dc", "east:3,west:2", "--set", f"backup_destinations={url}")
+    # Six nodes have five voters, so west cannot have the majority, in whichever order the nodes join.
+    cluster.up("--dc", "east:4,west:2", "--set", f"backup_destinations={url}")
     try:
         with cluster.session(1, timeout=120) as admin:
             admin.execute("CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'east': 3}")
@@ -132,8 +133,8 @@ def test_a_time_at_which_a_datacenter_was_lost_is_restored_with_a_warning(tmp_pa
                 return " ".join(done.response_future.warnings or [])
 
             assert "stopped archiving" not in warnings()
-            assert "stopped archiving" in warnings(4, 5)
-            cluster.run("start", 4)
+            assert "stopped archiving" in warnings(5, 6)
+            cluster.run("start", 5)
             assert "stopped archiving" in warnings()
             backup = admin.execute(f"BACKUP KEYSPACE k TO '{url}'")
             assert "parts of transactions" not in " ".join(backup.response_future.warnings or [])
