@@ -111,10 +111,7 @@ struct DiskWatch: Sendable {
         let live: [Member] = peers.filter { services.gossip.liveness.isAlive($0.id) }
         let near: [Member] = live.filter { $0.datacenter == services.local.dataCenter }
         let livePeers: [NodeID] = (near.isEmpty ? live : near).map(\.id)
-        // Its peers' disks may be just as slow.
-        if messages.shards[0].condition(of: local).disk.nanoseconds >= PeerCondition.farBehindNanoseconds / 2 {
-            for peer in livePeers.prefix(8) { messages.shards[0].examine(peer, for: .disk) }
-        }
+        messages.shards[0].compareDisk(with: livePeers)
         let health = LocalHealth(lagNanoseconds: messages.health.lag(of: local, behind: livePeers, at: now))
         if health == .healthy || health == .farBehind && near.isEmpty { return .healthy }
         return hung == nil ? health : .stalled

@@ -1,5 +1,6 @@
 import CQL
 import Cluster
+import Coordination
 import DataModel
 import Driver
 import Environment
@@ -204,6 +205,27 @@ import Views
                     update, values: [Int32(step)], options: QueryOptions(consistency: .quorum))
                 try #require(step < 300 || cluster.world.nowNanoseconds - start < 100_000_000)
                 try await cluster.letTimePass(.milliseconds(20))
+            }
+        }
+    }
+
+    /// Node 0 has timed its peers while they were fast, and then only stores what node 1 writes to one partition.
+    @Test(arguments: [false, true]) func aNodeThatCoordinatesNoWritesGivesWayOnlyIfItAloneIsSlow(isAlone: Bool) throws {
+        try started(nodeCount: 6, factor: 3).run { cluster in
+            var key: UInt8 = 0
+            while try await !Self.replicas(of: key, in: cluster).contains(0) { key += 1 }
+            for id in 0..<20 { try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (\(id), 0, 'v')", .all) }
+            try await cluster.letTimePass(.seconds(4))
+            for node in cluster.nodes.prefix(isAlone ? 1 : 6) {
+                node.machine.disk.faults.latency = SimulatedLatency(
+                    minimum: .milliseconds(150), maximum: .milliseconds(150))
+            }
+            for step in 0..<40 {
+                try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (\(key), 0, 'v')", at: 1, .all)
+                let isHealthy = try await cluster.nodes[0].perform {
+                    $0.services.coordination.shards[0].view.localHealth == .healthy
+                }
+                try #require(step < 10 || isHealthy != isAlone, "step \(step)")
             }
         }
     }

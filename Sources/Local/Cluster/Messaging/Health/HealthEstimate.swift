@@ -70,6 +70,7 @@ package struct HealthEstimate: Sendable {
     private var reads = Peak()
     private var writes = Peak()
     private var disk = Peak()
+    private var commitLog = Peak()
     private var fastestNanoseconds: UInt64 = HealthEstimate.ceilingNanoseconds
     private var probedAt: UInt64 = 0
     private var answeredAt: UInt64?
@@ -93,6 +94,7 @@ package struct HealthEstimate: Sendable {
             worst.add(max(times.reads.nanoseconds ?? 0, times.writes.nanoseconds ?? 0), at: now)
         }
         if let mean = times.disk.nanoseconds { disk.add(mean, at: now) }
+        if let mean = times.commitLog.nanoseconds { commitLog.add(mean, at: now) }
         if times.hasAnswer { (answeredAt, silentUntil) = (now, 0) }
         let isQuiet: Bool = answeredAt.map { now >= $0 + HealthEstimate.ceilingNanoseconds } ?? true
         if times.isUnreachable || times.hasMissingAnswer && isQuiet {
@@ -109,8 +111,11 @@ package struct HealthEstimate: Sendable {
             isStalled: isStalled)
     }
 
-    /// The yardstick for writes, however old its sample is.
-    func formerWriteNanoseconds(at now: UInt64) -> UInt64 { writes.delay(at: now).yardstick }
+    /// How long the node has recently said that its commit log takes, or nil if it has not. An idle log takes no time.
+    func reportedWriteNanoseconds(at now: UInt64) -> UInt64? {
+        let yardstick: UInt64 = commitLog.recentDelay(at: now).yardstick
+        return yardstick == .max ? nil : yardstick
+    }
 
     /// Whether the node says that its disk is slow. The disks of the others must then stay known.
     func hasSlowDisk(at now: UInt64) -> Bool { disk.delay(at: now).nanoseconds > PeerCondition.readSlackNanoseconds }

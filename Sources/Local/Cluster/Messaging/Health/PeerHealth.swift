@@ -67,11 +67,12 @@ package final class PeerHealth: Sendable {
         guard let own = all.popLast(), !all.isEmpty else { return 0 }
         if own.isStalled { return all.contains { !$0.isStalled } ? HealthEstimate.ceilingNanoseconds : 0 }
         var writeTimes: [UInt64] = all.map(\.writes.yardstick)
-        // A node that is far behind leaves its writes to others, and then gets no new samples of them.
+        // A node that coordinates no writes knows only what its peers say. Most of them may be idle, so the slowest counts.
         if writeTimes.allSatisfy({ $0 == .max }) {
-            writeTimes = state.withLock { state in
-                peers.compactMap { state.estimates[$0]?.formerWriteNanoseconds(at: now) }
+            let reported: [UInt64] = state.withLock { state in
+                peers.compactMap { state.estimates[$0]?.reportedWriteNanoseconds(at: now) }
             }
+            writeTimes = [reported.max() ?? .max]
         }
         func lag(_ delay: PeerCondition.Delay, _ yardsticks: [UInt64]) -> UInt64 {
             let known: [UInt64] = yardsticks.filter { $0 != .max }.sorted()

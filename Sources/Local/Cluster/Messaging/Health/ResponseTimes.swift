@@ -47,6 +47,7 @@ package struct ResponseTimes: Sendable {
     private(set) var reads = Mean()
     private(set) var writes = Mean()
     private(set) var disk = Mean()
+    private(set) var commitLog = Mean()
     private(set) var hasAnswer = false
     /// Whether a request has been without an answer for `HealthEstimate.ceilingNanoseconds`.
     private(set) var hasMissingAnswer = false
@@ -73,6 +74,9 @@ package struct ResponseTimes: Sendable {
 
     /// Records how long the node says that its disk takes for a read.
     package mutating func addDiskWait(_ nanoseconds: UInt64) { disk.add(nanoseconds) }
+
+    /// Records how long the node says that its commit log takes for a write.
+    package mutating func addCommitLogWait(_ nanoseconds: UInt64) { commitLog.add(nanoseconds) }
 
     package mutating func addFailedConnection() {
         isUnreachable = true

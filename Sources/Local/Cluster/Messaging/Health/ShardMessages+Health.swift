@@ -4,6 +4,8 @@ import Primitives
 /// Feeds this loop's response times into `PeerHealth`, and reads the estimates back.
 extension ShardMessages {
     private static let probeTimeoutMilliseconds: UInt32 = 1_500
+    /// Shorter waits for this node's disk are too short to matter, and are reported as 0.
+    private static var notableWaitNanoseconds: UInt64 { PeerCondition.farBehindNanoseconds / 2 }
 
     package var health: PeerHealth { context.health }
 
@@ -158,11 +160,24 @@ extension ShardMessages {
         link.end()
     }
 
-    /// Answers with the time of this node's disk reads in nanoseconds (u32), or 0 if that is too short to matter.
+    /// Probes some peers if this node's disk is slow, because theirs may be just as slow.
+    package func compareDisk(with peers: [NodeID]) {
+        let own: PeerCondition = condition(of: context.identity.node)
+        let hasSlowReads: Bool = own.disk.nanoseconds >= ShardMessages.notableWaitNanoseconds
+        let lacksWriteSamples: Bool =
+            own.writes.nanoseconds >= ShardMessages.notableWaitNanoseconds
+            && health.conditions(of: peers, at: now).allSatisfy { $0.writes.yardstick == .max }
+        guard hasSlowReads || lacksWriteSamples else { return }
+        for peer in peers.prefix(8) { examine(peer, for: .disk) }
+    }
+
+    /// Answers with the times of this node's disk reads and of its commit log in nanoseconds (u32 each).
     func answerProbe(_ address: ReplyAddress, over link: PeerLink) {
-        let own: UInt64 = condition(of: context.identity.node).disk.nanoseconds
-        var body = ByteWriter(capacity: 4)
-        body.write(own < PeerCondition.farBehindNanoseconds / 2 ? 0 : UInt32(clamping: own))
+        let own: PeerCondition = condition(of: context.identity.node)
+        var body = ByteWriter(capacity: 8)
+        for wait in [own.disk.nanoseconds, own.writes.nanoseconds] {
+            body.write(wait < ShardMessages.notableWaitNanoseconds ? 0 : UInt32(clamping: wait))
+        }
         link.traffic.counts.probeBytes &+= UInt64(MessageHeader.byteCount + body.count)
         reply(address, body.span)
     }
@@ -176,6 +191,7 @@ extension ShardMessages {
         func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
             var reader = ByteReader(body)
             if let wait = try? reader.readUInt32() { link.times.addDiskWait(UInt64(wait)) }
+            if let wait = try? reader.readUInt32() { link.times.addCommitLogWait(UInt64(wait)) }
         }
 
         func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {}
