@@ -11,7 +11,8 @@ extension ShellSession {
     {
         var request = SessionRequest(.text(statement, values: []), options: requestOptions)
         request.isTraced = isTraced
-        guard options.waitsForAggregates, statement.prefix(6).lowercased() == "select", statement.contains("(") else {
+        // A comment can precede the keyword. Other statements still time out, because the server lists no progress.
+        guard options.waitsForAggregates, statement.contains("("), statement.lowercased().contains("select") else {
             return try await client.send(request)
         }
         request.hasTimeout = false

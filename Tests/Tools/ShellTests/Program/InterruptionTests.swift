@@ -41,7 +41,8 @@ import Testing
     }
 
     /// The server never answers the count, and lists it with its progress twice.
-    @Test(arguments: [false, true]) func anAggregateIsAwaitedWhileItMakesProgress(hasOwnTimeout: Bool) throws {
+    @Test(arguments: [false, true], ["", "/* All rows. */ "])
+    func anAggregateIsAwaitedWhileItMakesProgress(hasOwnTimeout: Bool, comment: String) throws {
         let log = Log()
         let fake = try FakeWorld(
             FakeBehaviour { request in
@@ -55,7 +56,7 @@ import Testing
                 return .rows([("progress_percent", .int)], count < 3 ? [[[0, 0, 0, 9]]] : [])
             })
         var options = ShellOptions()
-        (options.hostName, options.statements) = (fake.address.hostText, "SELECT count(*) FROM t;")
+        (options.hostName, options.statements) = (fake.address.hostText, comment + "SELECT count(*) FROM t;")
         if hasOwnTimeout { options.requestTimeout = .seconds(10) }
         let terminal = FakeTerminal()
         let status = try fake.run { [options] host in
