@@ -4,7 +4,7 @@
 #   check   fails if a cost is above its limit, is not recorded, or was not measured
 #   new     prints the recorded costs, and adds the missing rows and columns
 #   lower   also lowers the costs that have fallen
-# No mode raises a cost, and all of them fail if one is above its limit.
+# No mode raises a cost, and all of them fail if one is above its limit, or too far above that of the plain request.
 function fail(message) {
     print message > "/dev/stderr"
     failed = 1
@@ -25,6 +25,10 @@ function settle(name, column, unit, margin,    old, now) {
     return mode == "lower" && now + 0 < old + 0 ? now : old
 }
 
+function limit_ratio(name, plain, ratio) {
+    if (measured[name, 2] + 0 > ratio * measured[plain, 2]) fail(name ": over " ratio " times the instructions of " plain)
+}
+
 BEGIN { FS = OFS = "\t" }
 !($1 in seen) { seen[$1]; names[++count] = $1 }
 FILENAME == ARGV[1] { recorded[$1, 2] = $2; recorded[$1, 3] = $3; next }
@@ -34,5 +38,8 @@ END {
         # The margin covers the allocations of the node's timers.
         print names[row], settle(names[row], 2, "instructions", 0), settle(names[row], 3, "allocations", 0.5)
     }
+    limit_ratio("select-timeout", "select", 1.2)
+    limit_ratio("insert-timeout", "insert", 1.2)
+    limit_ratio("select-in-1", "select", 2)
     exit failed
 }

@@ -19,6 +19,8 @@ from martlet_node import ROOT
         ("check", "a 100 1\nb 5 1", "a 100 1", False, "a 100 1\nb 5 1"),
         ("new", "a 100", "a 90 2\nb 5 1", True, "a 100 2\nb 5 1"),
         ("new", "a 100 1", "a 200 9", False, "a 100 1"),
+        ("new", "insert 100 1", "insert 100 1\ninsert-timeout 120 1", True, "insert 100 1\ninsert-timeout 120 1"),
+        ("new", "insert 100 1", "insert 100 1\ninsert-timeout 121 1", False, "insert 100 1\ninsert-timeout 121 1"),
         ("lower", "a 100 10", "a 104 9", True, "a 100 9"),
         ("lower", "a 100 10", "a 90 12", False, "a 90 10"),
     ],

@@ -85,7 +85,10 @@ public final class HotPath: @unchecked Sendable {
     /// Returns the time that a request with a timeout of its own has left, which is at least 1. Returns 0 for any other.
     @inline(never)
     package func remainingMilliseconds(of request: borrowing FastRequest) -> UInt32 {
-        request.deadline.map { max(1, $0.remainingMilliseconds(time)) } ?? 0
+        guard request.hasDeadline else { return 0 }
+        let now: UInt64 = time.monotonicNanoseconds
+        guard now < request.deadlineNanoseconds else { return 1 }
+        return UInt32(clamping: (request.deadlineNanoseconds - now - 1) / 1_000_000 + 1)
     }
 
     /// Returns the value of USING TIMEOUT in nanoseconds, or `fallback` if there is none. Returns nil if it is invalid.
