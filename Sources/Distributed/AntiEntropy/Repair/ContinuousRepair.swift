@@ -77,7 +77,7 @@ package final class ContinuousRepair: @unchecked Sendable {
         var isEnabled: Bool
         var counters = Counters()
         var running: [UUID: [RingRange]] = [:]
-        var cancellation: RepairCancellation?
+        var cancellation: Cancellation?
     }
 
     /// The response to a report of missed writes if this node would not repair them.
@@ -249,7 +249,7 @@ package final class ContinuousRepair: @unchecked Sendable {
     }
 
     private func verify(_ targets: [RepairTarget], _ cuts: RepairFlushTimes?, _ job: Job) async -> Int {
-        let cancellation = RepairCancellation()
+        let cancellation = Cancellation()
         guard isEnabled else { return 0 }
         job.note(done: 0, of: targets.count, unit: "ranges")
         shared.withLock { shared in

@@ -47,7 +47,7 @@ struct RepairChannel: Sendable {
     let messenger: any Messenger
     let host: Host
     let loop: any Loop
-    let cancellation: RepairCancellation
+    let cancellation: Cancellation
 
     /// Collects all replies. Only for calls with short replies.
     func complete(_ calls: [RepairCall]) async throws(RepairFailure) {
@@ -82,21 +82,31 @@ struct RepairChannel: Sendable {
     }
 
     /// Sends one request, and repeats it while a queue is full. A repeated final mark leaves its range unverified.
+    ///
+    /// - Throws: `.closed` as soon as the repair is canceled. As after a timeout, the request may still take effect.
     func request(_ verb: Verb, _ body: [UInt8], to node: NodeID) async throws(MessageFailure) -> [UInt8] {
+        let found: RepairCall.Reply? = await cancellation.unlessCancelled(on: host) {
+            await reply(to: verb, body, from: node)
+        }
+        return try (found ?? .failure(.closed)).get()
+    }
+
+    private func reply(to verb: Verb, _ body: [UInt8], from node: NodeID) async -> RepairCall.Reply {
         let deadline = Deadline(RepairChannel.requestTimeout, host.time)
         var backoff = Backoff(from: .milliseconds(50), to: .seconds(2))
         while true {
             do throws(MessageFailure) {
-                return try await messenger.request(verb, body, to: node, timeout: RepairChannel.requestTimeout)
+                return .success(
+                    try await messenger.request(verb, body, to: node, timeout: RepairChannel.requestTimeout))
             } catch {
                 guard error.isOverload, !deadline.hasPassed(host.time), !cancellation.isCancelled,
                     await host.time.tick(backoff.next())
-                else { throw error }
+                else { return .failure(error) }
             }
         }
     }
 
-    private func checkCancellation() throws(RepairFailure) {
+    func checkCancellation() throws(RepairFailure) {
         if cancellation.isCancelled || Task.isCancelled { throw .cancelled }
     }
 

@@ -116,7 +116,7 @@ package final class RepairJob: Sendable {
     package let id: UUID
     private let strategy: RepairStrategy
     private let state: Mutex<State>
-    private let cancellation = RepairCancellation()
+    private let cancellation = Cancellation()
     private let cuts = RepairFlushTimes()
     private let services: RepairCoordinator.Services
     private let startedAtNanoseconds: UInt64
@@ -160,7 +160,7 @@ package final class RepairJob: Sendable {
         }
     }
 
-    /// Cancels the repair at its next step. Ranges that were repaired stay repaired.
+    /// Cancels the repair, without waiting for its replicas. Ranges that were repaired stay repaired.
     package func cancel() {
         cancellation.cancel()
     }
@@ -397,7 +397,10 @@ package final class RepairCoordinator: Sendable {
     ) throws(RepairRefusal) -> RepairJob {
         let job = RepairJob(services.host.makeID(), options, plan, services, continuation: continuation, ended: ended)
         try admission.withLock { _ throws(RepairRefusal) in
-            guard reports().count(where: { $0.state == .running }) < RepairCoordinator.runningLimit else {
+            // A node runs only one resumable repair, whose checkpoint has replaced the previous one by now.
+            guard
+                continuation != nil || reports().count(where: { $0.state == .running }) < RepairCoordinator.runningLimit
+            else {
                 throw .tooManyJobs(limit: RepairCoordinator.runningLimit)
             }
             operation.note(detail: job)

@@ -77,7 +77,8 @@ package enum RepairRefusal: Error, Hashable, Sendable, CustomStringConvertible {
         case .primaryOfSome:
             "Primary ranges cannot be combined with hosts or other datacenters: use -pr alone or with -local."
         case .primaryOfCluster: "A cluster repair covers each range once already: omit -pr."
-        case .tooManyJobs(let limit): "\(limit) repairs are running already."
+        case .tooManyJobs(let limit):
+            "\(limit) repairs are running already. Wait for one to end, or stop one: 'nodetool jobs' lists them."
         case .replication(let failure): failure
         }
     }

@@ -40,7 +40,7 @@ package final class RepairSession {
 
     package init(
         _ targets: [RepairTarget], _ strategy: RepairStrategy, messenger: any Messenger, host: Host,
-        cuts: RepairFlushTimes? = nil, cancellation: RepairCancellation = RepairCancellation()
+        cuts: RepairFlushTimes? = nil, cancellation: Cancellation = Cancellation()
     ) {
         (self.targets, self.strategy, self.cuts, self.time) = (targets, strategy, cuts, host.time)
         self.channel = RepairChannel(messenger: messenger, host: host, loop: host.loops[0], cancellation: cancellation)

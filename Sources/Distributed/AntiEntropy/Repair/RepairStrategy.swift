@@ -1,5 +1,4 @@
 package import Storage
-import Synchronization
 
 /// How a repair compares replicas, and whether it fixes the differences.
 package struct RepairStrategy: Hashable, Sendable {
@@ -17,15 +16,4 @@ package struct RepairStrategy: Hashable, Sendable {
     package var isPreview = false
 
     package init() {}
-}
-
-/// The cancellation flag of a repair.
-package final class RepairCancellation: Sendable {
-    private let flag = Atomic<Bool>(false)
-
-    package init() {}
-
-    package var isCancelled: Bool { flag.load(ordering: .relaxed) }
-
-    package func cancel() { flag.store(true, ordering: .relaxed) }
 }

@@ -142,7 +142,7 @@ struct RowExchange {
                     next.append(fetch)
                     continue
                 }
-                let isLarge: Bool = await fetchLargeRows(fetch)
+                let isLarge: Bool = try await fetchLargeRows(fetch)
                 next += RowExchange.fetches(merge(fetch), of: fetch.page)
                 merged[fetch.page.range.index] = fetch.page.range
                 if isLarge {
@@ -162,7 +162,7 @@ struct RowExchange {
 
     /// Replaces the refusals of replicas whose first entry does not fit in one response, and returns whether there
     /// were any.
-    private func fetchLargeRows(_ fetch: Fetch) async -> Bool {
+    private func fetchLargeRows(_ fetch: Fetch) async throws(RepairFailure) -> Bool {
         var isLarge: Bool = false
         for (index, node) in fetch.call.nodes.enumerated() {
             guard case .failure(.refused(_, RepairReplica.tooLargeCode, _))? = fetch.call.replies[index] else {
@@ -172,7 +172,10 @@ struct RowExchange {
             do {
                 let large = RepairFetch(channel: channel, node: node)
                 fetch.call.replies[index] = .success(try await large.run(fetch.request))
-            } catch { fetch.page.range.fail(node, RangeRepair.describe(error)) }
+            } catch {
+                try channel.checkCancellation()
+                fetch.page.range.fail(node, RangeRepair.describe(error))
+            }
         }
         return isLarge
     }

@@ -1,6 +1,5 @@
 import Cluster
 import DataModel
-import Environment
 import Primitives
 import Synchronization
 
@@ -22,9 +21,8 @@ final class PullControl: Sendable {
     /// The token ranges to fetch, by table.
     let requested: [UUID: TokenRanges]
     private let startedMicroseconds: Int64
-    private let cancelled = Atomic<Bool>(false)
-    /// What ends the waits that are in progress, by their numbers.
-    private let waits = Mutex<(count: Int, ends: [Int: @Sendable () -> Void])>((0, [:]))
+    /// The node applies no metadata until a canceled pull has ended, so that must not wait for a slow or dead source.
+    let cancellation = Cancellation()
     private let shortOfSpace: Atomic<Bool> = Atomic(false)
     private let peers = Mutex<[NodeID: StreamProgress]>([:])
     private let fetched = Mutex<[FetchedUnit]>([])
@@ -35,35 +33,6 @@ final class PullControl: Sendable {
         self.requested = requested
         self.id = id
         self.title = title
-    }
-
-    var isCancelled: Bool { cancelled.load(ordering: .relaxed) }
-
-    func cancel() {
-        cancelled.store(true, ordering: .relaxed)
-        for (_, end) in waits.withLock({ exchange(&$0.ends, with: [:]) }).sorted(by: { $0.key < $1.key }) { end() }
-    }
-
-    /// Returns the result of `work`, or nil as soon as the pull is canceled. The node applies no metadata until a canceled pull
-    /// has ended, so that must not wait for a slow or dead source.
-    func unlessCancelled<Value: Sendable>(on host: Host, _ work: @escaping @Sendable () async -> Value) async -> Value?
-    {
-        await withUnsafeContinuation { (continuation: UnsafeContinuation<Value?, Never>) in
-            let number: Int? = waits.withLock { waits in
-                if isCancelled { return nil }
-                waits.count += 1
-                waits.ends[waits.count] = { continuation.resume(returning: nil) }
-                return waits.count
-            }
-            guard let number else { return continuation.resume(returning: nil) }
-            host.background.run("wait for a source", on: host.loops.first(where: \.isCurrent) ?? host.loops[0]) {
-                [self] in
-                let value: Value = await work()
-                if waits.withLock({ $0.ends.removeValue(forKey: number) }) != nil {
-                    continuation.resume(returning: value)
-                }
-            }
-        }
     }
 
     /// Whether the disk has no room for the sources' duplicates in all tables, so that no table may bring its own.

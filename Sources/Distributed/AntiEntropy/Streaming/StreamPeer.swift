@@ -31,7 +31,7 @@ struct StreamPeer: Sendable {
         while true {
             try checkCancellation()
             let failure: MessageFailure
-            switch await control.unlessCancelled(on: host, { await request(verb, body) }) {
+            switch await control.cancellation.unlessCancelled(on: host, { await request(verb, body) }) {
             case .success(let response)?: return response
             case .failure(let error)?: failure = error
             case nil: throw StreamRequestError.failure(.cancelled)
@@ -66,12 +66,13 @@ struct StreamPeer: Sendable {
     }
 
     func sleep(_ duration: Duration) async throws {
-        guard await control.unlessCancelled(on: host, { await host.time.tick(duration) }) == true, !Task.isCancelled
+        guard await control.cancellation.unlessCancelled(on: host, { await host.time.tick(duration) }) == true,
+            !Task.isCancelled
         else { throw StreamRequestError.failure(.cancelled) }
     }
 
     func checkCancellation() throws(StreamRequestError) {
-        if control.isCancelled || Task.isCancelled { throw .failure(.cancelled) }
+        if control.cancellation.isCancelled || Task.isCancelled { throw .failure(.cancelled) }
     }
 
     func fail(_ body: (_ peer: String, _ table: String) -> StreamFailure) -> StreamRequestError {

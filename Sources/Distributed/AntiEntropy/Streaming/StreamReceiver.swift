@@ -237,7 +237,7 @@ package final class StreamReceiver: Sendable {
             control.noteTableEnd(from: unit.source)
             if goal.surplusTimestamp == nil { try await adopt(sourceState.truncation, of: table) }
             // Otherwise the caller would go on to its next source after a cleanup.
-            if control.isCancelled { throw StreamFailure.cancelled }
+            if control.cancellation.isCancelled { throw StreamFailure.cancelled }
         }
         return sourceState
     }
@@ -259,7 +259,7 @@ package final class StreamReceiver: Sendable {
             try await withTaskCancellationHandler {
                 try await body(control)
             } onCancel: {
-                control.cancel()
+                control.cancellation.cancel()
             }
         } catch { failure = error }
         let hasFailed: Bool = failure != nil
@@ -278,7 +278,7 @@ package final class StreamReceiver: Sendable {
     @discardableResult
     package func cancel(_ id: UUID) -> Bool {
         let control: PullControl? = state.withLock { state in state.running.first { $0.id == id } }
-        control?.cancel()
+        control?.cancellation.cancel()
         return control != nil
     }
 
@@ -287,13 +287,13 @@ package final class StreamReceiver: Sendable {
     package func cancelPulls(of tables: [UUID], outside kept: TokenRanges) {
         for control in state.withLock({ $0.running }) {
             let runs: [ClosedRange<Token>] = tables.flatMap { control.requested[$0]?.runs ?? [] }
-            if !runs.allSatisfy({ kept.contains($0) }) { control.cancel() }
+            if !runs.allSatisfy({ kept.contains($0) }) { control.cancellation.cancel() }
         }
     }
 
     /// Waits until no canceled pull can make rows live any more.
     package func waitForCancelledPulls() async throws {
-        while state.withLock({ $0.running.contains(where: \.isCancelled) }) {
+        while state.withLock({ $0.running.contains(where: \.cancellation.isCancelled) }) {
             try await host.time.sleep(for: settings.retryDelay)
         }
     }
@@ -321,7 +321,7 @@ package final class StreamReceiver: Sendable {
             let loop: any Loop = host.loops[worker % host.loops.count]
             return LoopWork("fetch ranges", on: loop, of: host) { [self] in
                 var failure: (any Error)?
-                while !control.isCancelled, let index = queue.next() {
+                while !control.cancellation.isCancelled, let index = queue.next() {
                     do {
                         try await fetch(pull.parts[index], of: pull, control, loop)
                         await held(index, pull.parts[index].ranges)
@@ -336,7 +336,7 @@ package final class StreamReceiver: Sendable {
                 try await worker.value()
             } catch { failure = failure ?? error }
         }
-        if control.isCancelled { throw StreamFailure.cancelled }
+        if control.cancellation.isCancelled { throw StreamFailure.cancelled }
         if let failure { throw failure }
     }
 

@@ -266,6 +266,24 @@ import Testing
         #expect(!isCancelledTwice)
     }
 
+    @Test func aCancelledRepairDoesNotWaitForASlowReplica() throws {
+        let (report, hasTakenLong) = try CoordinatedWorld(seed: 9).run { test in
+            try await RepairTests.fill(test, partitions: 40, rows: 5)
+            test.nodes[2]?.engine.setHashThroughput(1)
+            let node = try #require(test.nodes[0])
+            let deadline = Deadline(.seconds(4), node.host.time)
+            let report = try await node.repair { job in
+                await test.pause(.seconds(3))
+                _ = node.repairs.cancel(job.id)
+            }
+            let hasTakenLong = deadline.hasPassed(node.host.time)
+            test.nodes[2]?.engine.setHashThroughput(1 << 30)
+            return (report, hasTakenLong)
+        }
+        #expect(report.state == .cancelled && report.failedRangeCount == 0)
+        #expect(!hasTakenLong)
+    }
+
     /// Or each range would leave another small file to be compacted.
     @Test func whatIsWrittenMeanwhileIsCutOnceForAllRanges() throws {
         let (report, flushes, areEqual) = try CoordinatedWorld(seed: 12).run { test in

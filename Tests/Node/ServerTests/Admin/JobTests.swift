@@ -32,6 +32,41 @@ import Testing
         }
     }
 
+    @Test func aStoppedRepairDoesNotWaitForAHungDisk() throws {
+        try WriteFixture.started().run { cluster in
+            @Sendable func repairs() async throws -> [JSONValue] {
+                try await cluster.admin(0).get("/jobs", as: Document.self).json["jobs"].elements.filter {
+                    $0["kind"].plainText == "repair"
+                }
+            }
+            for id in 0..<20 { try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (\(id), 0, 'x')") }
+            cluster.nodes[2].machine.disk.faults.isHung = true
+            try await cluster.admin(0).post("/repair/cluster", [.init("keyspace", "k"), .init("wait", "false")])
+            try await cluster.letTimePass(.seconds(10))
+            let job = try #require(try await repairs().first)
+            try await cluster.admin(0).post("/jobs/stop", [.init("id", job["id"].plainText)])
+            try await cluster.waitUntil("the job has ended", within: 2) { try await repairs().isEmpty }
+            cluster.nodes[2].machine.disk.faults.isHung = false
+            #expect(try await cluster.admin(0).operate("/repair/resume", []) { _ in }.state == .done)
+        }
+    }
+
+    @Test func theLimitOfRunningRepairsLeavesRoomForTheClusterRepair() throws {
+        try WriteFixture.started().run { cluster in
+            try await cluster.admin(0).post("/repair/pause", [])
+            for _ in 0..<RepairCoordinator.runningLimit {
+                try await cluster.admin(0).post("/repair/cluster", [.init("kind", "preview"), .init("wait", "false")])
+            }
+            try await cluster.letTimePass(.seconds(2))
+            try await cluster.admin(0).post("/repair/cluster", [.init("keyspace", "k"), .init("wait", "false")])
+            try await cluster.letTimePass(.seconds(2))
+            let states = try await cluster.nodes[0].perform {
+                $0.services.repair.current?.coordinator.reports().map(\.state)
+            }
+            #expect(states == Array(repeating: .running, count: RepairCoordinator.runningLimit + 1))
+        }
+    }
+
     @Test func aPauseHoldsTheRangesThatARepairHasBegun() throws {
         try WriteFixture.started(settings: ["num_tokens": "1", "repair_throughput": "4KiB/s"]).run { cluster in
             @Sendable func readByteCount() async throws -> Int? {
