@@ -29,7 +29,7 @@ struct TableFeatures: OptionSet, Sendable {
     static let serialWrites: TableFeatures = TableFeatures(rawValue: 1 << 14)
     static let serialReads: TableFeatures = TableFeatures(rawValue: 1 << 15)
 
-    /// Plans also exclude individual statements, such as those that use an index.
+    /// Plans also exclude individual statements, such as those that sort.
     static let hotWrites: TableFeatures = [.counters, .staticColumns, .masks, .checks, .indexes, .viewKeys]
     static let hotReads: TableFeatures = [
         .counters, .staticColumns, .masks, .checks, .indexes, .writtenKeys, .viewKeys, .changeImages, .serialWrites,

@@ -24,6 +24,19 @@ struct AccessEstimate {
     private static var entryCost: Double { 300 }
     /// A row that a `RowPrefilter` rejects, and one that is decoded.
     private static var rowCosts: (prefiltered: Double, decoded: Double) { (250, 1_200) }
+    /// A search that finds little, with the task that it needs.
+    private static var searchCost: Double { Double(internalLimit(120_000, small: 4_000)) }
+
+    /// Whether the hot path should stop filtering a partition, because the rows that an index would skip have cost more
+    /// than a search in each turn.
+    static func prefersSearch(to run: SelectRun, afterTurn turn: Int) -> Bool {
+        !run.plan.indexes.isEmpty
+            && Double(run.rejectedRowCount) * rowCost(run.hasPrefilter) > Double(turn) * searchCost
+    }
+
+    private static func rowCost(_ hasPrefilter: Bool) -> Double {
+        hasPrefilter ? rowCosts.prefiltered : rowCosts.decoded
+    }
 
     /// - Parameters:
     ///   - choices: with estimates whose totals cover the same tokens as their counts.
@@ -40,8 +53,7 @@ struct AccessEstimate {
         let readShare: Double = min(
             rangeShare, wantedCount.map { [matchCount] in Double($0) / max(1, matchCount) } ?? 1)
         let byteCost: Double = density.byteCount / max(1, density.rowCount)
-        let rowCost: Double = hasPrefilter ? AccessEstimate.rowCosts.prefiltered : AccessEstimate.rowCosts.decoded
-        scanCost = readShare * rowCount * (rowCost + byteCost)
+        scanCost = readShare * rowCount * (AccessEstimate.rowCost(hasPrefilter) + byteCost)
         let entryCount: Double = namesPartitions ? density.partitionCount : density.rowCount
         let lookupCount: Double = entryCount * choices.share
         let readCost: Double =
@@ -97,6 +109,10 @@ extension ShardReader {
         }
         return AccessEstimate(
             estimated, density, rangeShare: command.shareOfRing, ownedShare: owned.share, wantedCount: wantedCount,
-            hasPrefilter: run.batchRowLimit > 0 && run.prefilter != nil)
+            hasPrefilter: run.hasPrefilter)
     }
+}
+
+extension SelectRun {
+    fileprivate var hasPrefilter: Bool { batchRowLimit > 0 && prefilter != nil }
 }

@@ -34,7 +34,8 @@ extension HotPath {
         if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
         guard let (command, page) = try? bindSlice(statement, request, token) else { return .notFast }
         if plan.localPosition < 0 || coordination.view.readsElsewhere(plan, at: level) {
-            guard plan.canFetch(at: level) else { return .notFast }
+            // A fetched page has the rows that an index would skip.
+            guard plan.canFetch(at: level), run.plan.indexes.isEmpty else { return .notFast }
             return ReplicaFetcher(hotPath: self).fetchPage(statement, request, plan, command, page, observer)
         }
         lendRows(to: run)
@@ -155,9 +156,10 @@ extension HotPath {
     /// Fills the page. Returns whether another page may follow, or nil if the read needs the general path.
     private func drive(_ run: SelectRun, _ cursor: ReadCursor, _ request: FastRequest, turnLimit: Int) -> Bool? {
         defer { turnStepCount &+= run.rowCount / 4 &+ run.rows.count >> 10 &+ run.tombstoneCount }
-        for _ in 0..<turnLimit {
+        for turn in 1...turnLimit {
             guard let progress = try? run.drive(cursor), isBelowTombstoneWarning(run.tombstoneCount, request),
-                mayRespond(byteCount: run.rows.count, request), !node.costlyReads.lacksFiltering(of: run, progress)
+                mayRespond(byteCount: run.rows.count, request), !node.costlyReads.lacksFiltering(of: run, progress),
+                run.rejectedRowCount == 0 || !AccessEstimate.prefersSearch(to: run, afterTurn: turn)
             else { break }
             switch progress {
             case .finished: return (try? run.finish()) == nil ? nil : false

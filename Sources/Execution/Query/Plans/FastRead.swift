@@ -1,6 +1,6 @@
 import DataModel
 
-/// The steps of a SELECT that names its partitions, and needs no index or sorting.
+/// The steps of a SELECT that names its partitions, and needs no sorting. It checks indexed conditions as filters.
 final class FastRead: Sendable {
     let plan: SelectPlan
     let keys: FastKeys
@@ -13,7 +13,9 @@ final class FastRead: Sendable {
 
     static func supports(_ plan: SelectPlan) -> Bool {
         let restrictions: Restrictions = plan.restrictions
-        return restrictions.namesPartitions && !restrictions.hasTokenRange && plan.indexes.isEmpty && !plan.isRanked
+        return restrictions.namesPartitions && !restrictions.hasTokenRange && !plan.isRanked
+            // Only the search rejects a pattern that its index does not serve.
+            && !plan.indexes.flatMap(\.leaves).contains(where: \.isLike)
             && !plan.sortsRows && plan.textCalls.isEmpty && !restrictions.filters.contains(where: \.analyzesText)
             && plan.grouping.function == nil && (restrictions.namesOnePartition || !plan.isAggregate)
             && plan.warnings.isEmpty && !plan.callsUserFunctions

@@ -22,7 +22,7 @@ package struct IndexUse: Sendable {
         }
     }
 
-    fileprivate var isLike: Bool { if case .like = checks[0] { true } else { false } }
+    var isLike: Bool { if case .like = checks[0] { true } else { false } }
 
     /// Returns the terms to search for. Empty if no row can match.
     package func terms(_ bindings: borrowing Bindings) throws(CQLError) -> [IndexTerms] {

@@ -21,6 +21,30 @@ import Testing
         try checkRandomRowReads(try cluster(seed: seed), seed: seed)
     }
 
+    /// The general path searches the index, and the hot path filters.
+    @Test(arguments: [UInt64(4), 5, 6]) func anIndexedConditionGivesTheSameRowsOnBothPaths(seed: UInt64) throws {
+        let cluster = try ClusterUnderTest(
+            seed: seed, "CREATE TABLE ks.t (k int, c int, v int, m set<int>, s int STATIC, PRIMARY KEY (k, c))",
+            "CREATE INDEX ON ks.t (v) USING 'sai'")
+        try checkRandomReads(cluster, seed: seed)
+    }
+
+    @Test func onlyARareValueInALargePartitionIsLeftToTheIndex() throws {
+        let cluster = try ClusterUnderTest(
+            "CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c))", "CREATE INDEX ON ks.t (v) USING 'sai'")
+        for (key, count) in [(1, 700), (2, 80)] {
+            let rows = (0..<count).map(String.init).joined(separator: ", ")
+            try cluster.run("UPDATE t SET v = 0 WHERE k = \(key) AND c IN (\(rows))", .all)
+        }
+        try cluster.run("UPDATE t SET v = 1 WHERE k IN (1, 2) AND c = 150", .all)
+        func hot(_ text: String) throws -> [String]? { try hotRows(text, cluster).map { texts($0.rows) } }
+        #expect(try hot("SELECT c FROM t WHERE k = 2 AND v = 1") == ["150"])
+        #expect(try hot("SELECT count(*) FROM t WHERE k = 2 AND v = 0") == ["80"])
+        #expect(try hot("SELECT c FROM t WHERE k = 1 AND v = 0 LIMIT 2") == ["0", "1"])
+        #expect(try hot("SELECT c FROM t WHERE k = 1 AND v = 1") == nil)
+        #expect(try cluster.rows("SELECT c FROM t WHERE k = 1 AND v = 1", .all) == ["150"])
+    }
+
     @Test(arguments: [
         ("INSERT INTO t (k, c, v) VALUES (1, 5, 0)", false), ("DELETE FROM t WHERE k = 1 AND c = 5", false),
         ("UPDATE t SET v = 0 WHERE k = 1 AND c = 20", false), ("UPDATE t SET s = 1 WHERE k = 1", false),
