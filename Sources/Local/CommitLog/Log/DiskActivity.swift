@@ -12,6 +12,9 @@ package final class DiskActivity: Sendable {
     package func begin() { count.wrappingAdd(1, ordering: .relaxed) }
     package func end() { count.wrappingAdd(1, ordering: .relaxed) }
 
+    /// Changes whenever an operation begins or ends.
+    package var version: UInt64 { count.load(ordering: .relaxed) }
+
     /// The number of the operation in progress, or nil if there is none.
     package var current: UInt64? {
         let count: UInt64 = count.load(ordering: .relaxed)

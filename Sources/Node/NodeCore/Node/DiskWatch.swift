@@ -10,7 +10,7 @@ import Storage
 /// It watches the commit log. It also syncs the data directory every few seconds, so that an idle node notices too.
 struct DiskWatch: Sendable {
     /// One sequence of disk operations, with the time for which its current one has been seen.
-    private struct Watched {
+    struct Watched {
         let activity: DiskActivity
         let name: String
         /// Generous for syncs that nothing waits for, which can take seconds on a busy disk.
@@ -19,6 +19,9 @@ struct DiskWatch: Sendable {
         var age: Duration = .zero
         /// The time of the operations right before the current one, if each has taken a second or more.
         var slowRun: Duration = .zero
+        var version: UInt64 = 0
+        /// The time without any operation.
+        var idleTime: Duration = .zero
 
         /// Counts intervals instead of reading the clock, so that a pause of the process is no hang.
         mutating func sample(after interval: Duration) {
@@ -26,9 +29,12 @@ struct DiskWatch: Sendable {
             if current != nil, current == operation {
                 age += interval
             } else {
-                (slowRun, age) = (current != nil && age >= .seconds(1) ? slowRun + age : .zero, .zero)
+                // Sampling can miss up to an interval of an operation, which must not interrupt a run.
+                let least: Duration = slowRun > .zero ? .seconds(1) - DiskWatch.interval : .seconds(1)
+                (slowRun, age) = (current != nil && age >= least ? slowRun + age : .zero, .zero)
             }
-            operation = current
+            idleTime = current == nil && activity.version == version ? idleTime + interval : .zero
+            (operation, version) = (current, activity.version)
         }
     }
 
@@ -104,6 +110,7 @@ struct DiskWatch: Sendable {
         }
         services.condition.note(.disk, hung.map { "has a disk that does not respond: \($0)" })
         messages.health.set(local, isStalled: hung != nil)
+        messages.health.isLogInUse = watched[0].idleTime < .seconds(1)
         if watched[0].age >= .nanoseconds(HealthEstimate.ceilingNanoseconds) {
             messages.shards[0].noteLocalWait(.write, for: watched[0].age.clampedNanoseconds)
         }

@@ -210,13 +210,20 @@ import Views
     }
 
     /// Node 0 has timed its peers while they were fast, and then only stores what node 1 writes to one partition.
-    @Test(arguments: [false, true]) func aNodeThatCoordinatesNoWritesGivesWayOnlyIfItAloneIsSlow(isAlone: Bool) throws {
-        try started(nodeCount: 6, factor: 3).run { cluster in
+    @Test(arguments: [(false, false, 6), (true, false, 6), (true, true, 6), (false, false, 14)])
+    func aNodeThatCoordinatesNoWritesGivesWayOnlyIfItsReplicasAreFaster(
+        isAlone: Bool, hasHungStranger: Bool, count: Int
+    ) throws {
+        try started(nodeCount: count, factor: 3).run { cluster in
             var key: UInt8 = 0
             while try await !Self.replicas(of: key, in: cluster).contains(0) { key += 1 }
+            let replicas = try await Self.replicas(of: key, in: cluster)
+            let stranger = cluster.nodes[try #require((2..<count).first { !replicas.contains($0) })]
             for id in 0..<20 { try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (\(id), 0, 'v')", .all) }
-            try await cluster.letTimePass(.seconds(4))
-            for node in cluster.nodes.prefix(isAlone ? 1 : 6) {
+            stranger.machine.disk.faults.isHung = hasHungStranger
+            defer { stranger.machine.disk.faults.isHung = false }
+            try await cluster.letTimePass(.seconds(hasHungStranger ? 20 : 4))
+            for node in cluster.nodes.prefix(isAlone ? 1 : count) {
                 node.machine.disk.faults.latency = SimulatedLatency(
                     minimum: .milliseconds(150), maximum: .milliseconds(150))
             }

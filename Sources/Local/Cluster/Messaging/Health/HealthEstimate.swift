@@ -111,10 +111,10 @@ package struct HealthEstimate: Sendable {
             isStalled: isStalled)
     }
 
-    /// How long the node has recently said that its commit log takes, or nil if it has not. An idle log takes no time.
+    /// How long a write would take, by what the node has recently said about its commit log. Nil if that is idle.
     func reportedWriteNanoseconds(at now: UInt64) -> UInt64? {
-        let yardstick: UInt64 = commitLog.recentDelay(at: now).yardstick
-        return yardstick == .max ? nil : yardstick
+        let (log, trip): (UInt64, UInt64) = (commitLog.recentDelay(at: now).yardstick, reads.delay(at: now).yardstick)
+        return log == .max ? nil : log + (trip == .max ? 0 : trip)
     }
 
     /// Whether the node says that its disk is slow. The disks of the others must then stay known.

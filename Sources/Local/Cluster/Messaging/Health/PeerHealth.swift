@@ -20,6 +20,7 @@ package final class PeerHealth: Sendable {
     private struct State {
         var estimates: [NodeID: HealthEstimate] = [:]
         var probedAt: UInt64 = 0
+        var isLogInUse: Bool = false
     }
 
     private let state = Mutex(State())
@@ -36,6 +37,12 @@ package final class PeerHealth: Sendable {
     /// Records whether a node says that its disk hangs.
     package func set(_ node: NodeID, isStalled: Bool) {
         state.withLock { $0.estimates[node, default: HealthEstimate()].isStalled = isStalled }
+    }
+
+    /// Whether this node's commit log has just been written. Otherwise its short waits say nothing about the disk.
+    package var isLogInUse: Bool {
+        get { state.withLock { $0.isLogInUse } }
+        set { state.withLock { $0.isLogInUse = newValue } }
     }
 
     package func conditions(of nodes: [NodeID], at now: UInt64) -> [PeerCondition] {
@@ -67,12 +74,12 @@ package final class PeerHealth: Sendable {
         guard let own = all.popLast(), !all.isEmpty else { return 0 }
         if own.isStalled { return all.contains { !$0.isStalled } ? HealthEstimate.ceilingNanoseconds : 0 }
         var writeTimes: [UInt64] = all.map(\.writes.yardstick)
-        // A node that coordinates no writes knows only what its peers say. Most of them may be idle, so the slowest counts.
+        // A node that coordinates no writes knows only what its peers say, and how far away they are.
         if writeTimes.allSatisfy({ $0 == .max }) {
-            let reported: [UInt64] = state.withLock { state in
+            writeTimes = state.withLock { state in
                 peers.compactMap { state.estimates[$0]?.reportedWriteNanoseconds(at: now) }
             }
-            writeTimes = [reported.max() ?? .max]
+            if writeTimes.isEmpty { writeTimes = all.map(\.reads.yardstick) }
         }
         func lag(_ delay: PeerCondition.Delay, _ yardsticks: [UInt64]) -> UInt64 {
             let known: [UInt64] = yardsticks.filter { $0 != .max }.sorted()

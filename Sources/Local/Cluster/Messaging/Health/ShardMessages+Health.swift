@@ -168,14 +168,17 @@ extension ShardMessages {
             own.writes.nanoseconds >= ShardMessages.notableWaitNanoseconds
             && health.conditions(of: peers, at: now).allSatisfy { $0.writes.yardstick == .max }
         guard hasSlowReads || lacksWriteSamples else { return }
-        for peer in peers.prefix(8) { examine(peer, for: .disk) }
+        // In a large ring, the peers take turns, because those that share its writes may be any of them.
+        let first: Int = peers.count > 8 ? 8 * Int(now / HealthEstimate.probeIntervalNanoseconds) : 0
+        for offset in 0..<min(8, peers.count) { examine(peers[(first + offset) % peers.count], for: .disk) }
     }
 
-    /// Answers with the times of this node's disk reads and of its commit log in nanoseconds (u32 each).
+    /// Answers with the times of this node's disk reads and, unless it is idle, of its commit log (nanoseconds, u32 each).
     func answerProbe(_ address: ReplyAddress, over link: PeerLink) {
         let own: PeerCondition = condition(of: context.identity.node)
         var body = ByteWriter(capacity: 8)
-        for wait in [own.disk.nanoseconds, own.writes.nanoseconds] {
+        let hasLogTime: Bool = own.writes.nanoseconds >= ShardMessages.notableWaitNanoseconds || health.isLogInUse
+        for wait in [own.disk.nanoseconds, own.writes.nanoseconds].prefix(hasLogTime ? 2 : 1) {
             body.write(wait < ShardMessages.notableWaitNanoseconds ? 0 : UInt32(clamping: wait))
         }
         link.traffic.counts.probeBytes &+= UInt64(MessageHeader.byteCount + body.count)
