@@ -30,8 +30,14 @@ struct AccessEstimate {
     /// Whether the hot path should stop filtering a partition, because the rows that an index would skip have cost more
     /// than a search in each turn.
     static func prefersSearch(to run: SelectRun, afterTurn turn: Int) -> Bool {
-        !run.plan.indexes.isEmpty
-            && Double(run.rejectedRowCount) * rowCost(run.hasPrefilter) > Double(turn) * searchCost
+        guard !run.plan.indexes.isEmpty else { return false }
+        let cost: Double = Double(run.rejectedRowCount) * rowCost(run.hasPrefilter) + Double(run.rejectedByteCount)
+        return cost > Double(turn) * searchCost
+    }
+
+    /// Whether a table's rows are so large that a single turn of filtering would cost more than a search.
+    static func prefersSearch(in table: TableStore) -> Bool {
+        Double(table.expectedRowByteCount * SelectRun.stepsPerYield) > searchCost
     }
 
     private static func rowCost(_ hasPrefilter: Bool) -> Double {

@@ -26,6 +26,7 @@ extension SelectRun {
             }
             if let count = prefilter?.countRejected(remainingRows), count > 0 {
                 rejectedRowCount &+= count
+                rejectedByteCount &+= count &* remainingRows[count / 2].body.count
                 partition.recordRow()
                 tombstones.countLiveRows(count)
                 stepCount += 1 + count / 8

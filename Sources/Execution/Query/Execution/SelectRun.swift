@@ -52,6 +52,8 @@ package final class SelectRun: @unchecked Sendable {
     var tombstones: TombstoneCounter
     /// The live rows that filters have rejected.
     var rejectedRowCount: Int = 0
+    /// Their approximate size, for the hot path.
+    var rejectedByteCount: Int = 0
     /// The partition's range tombstones, and how many of them the read has reached.
     var ranges: PartitionRanges?
     var passedRangeCount: Int = 0
@@ -111,7 +113,7 @@ package final class SelectRun: @unchecked Sendable {
         resumedKey = page.resuming?.partitionKey
         rows.removeAll()
         tombstones.reset()
-        rejectedRowCount = 0
+        (rejectedRowCount, rejectedByteCount) = (0, 0)
         partition.leave()
         batchSchedule.restart()
     }
@@ -277,6 +279,7 @@ package final class SelectRun: @unchecked Sendable {
         partition.recordRow()
         guard try matchesFilters() else {
             rejectedRowCount &+= 1
+            rejectedByteCount &+= row.count
             return true
         }
         if limits.isPartitionDone {

@@ -56,6 +56,8 @@ public final class FastStatement {
     // For reads.
     let read: FastRead?
     let isOneRow: Bool
+    /// Whether the general path would search an index.
+    let hasIndex: Bool
     /// A per-shard copy, because each response retains it.
     let result: ResultMetadata
     /// The IDs of the columns to read, ascending, or nil for all.
@@ -122,6 +124,7 @@ public final class FastStatement {
         self.projection = run?.projection
         self.result = read == nil ? .empty : ResultMetadata(columns: prepared.result.columns.map(\.self))
         self.isOneRow = read?.isOneRow ?? false
+        self.hasIndex = read?.plan.indexes.isEmpty == false
         self.fetchedColumnIDs = run?.plan.fetchedColumnIDs?.map(\.self)
         self.comparedColumns = fetchedColumnIDs ?? table.regulars.map(\.definition.id).sorted()
         self.speculation = SpeculativeRetry(table.definition.options.speculativeRetry)

@@ -32,10 +32,11 @@ extension HotPath {
         guard statement.pages.isWorthTrying() else { return .notFast }
         turnStepCount &+= 16
         if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
+        if statement.hasIndex, AccessEstimate.prefersSearch(in: statement.store) { return .notFast }
         guard let (command, page) = try? bindSlice(statement, request, token) else { return .notFast }
         if plan.localPosition < 0 || coordination.view.readsElsewhere(plan, at: level) {
             // A fetched page has the rows that an index would skip.
-            guard plan.canFetch(at: level), run.plan.indexes.isEmpty else { return .notFast }
+            guard plan.canFetch(at: level), !statement.hasIndex else { return .notFast }
             return ReplicaFetcher(hotPath: self).fetchPage(statement, request, plan, command, page, observer)
         }
         lendRows(to: run)

@@ -26,7 +26,19 @@ import Testing
         let cluster = try ClusterUnderTest(
             seed: seed, "CREATE TABLE ks.t (k int, c int, v int, m set<int>, s int STATIC, PRIMARY KEY (k, c))",
             "CREATE INDEX ON ks.t (v) USING 'sai'")
-        try checkRandomReads(cluster, seed: seed)
+        try checkRandomReads(cluster, seed: seed, isIndexed: true)
+    }
+
+    /// With many small rows elsewhere, the table's mean does not show the large ones.
+    @Test(arguments: [0, 2_000]) func largeRowsAreLeftToTheIndex(smallCount: Int) throws {
+        let cluster = try ClusterUnderTest(
+            "CREATE TABLE ks.t (k int, c int, v int, b text, PRIMARY KEY (k, c))",
+            "CREATE INDEX ON ks.t (v) USING 'sai'")
+        for row in 0..<smallCount { try cluster.run("INSERT INTO t (k, c, v) VALUES (\(2 + row), 0, 0)", .all) }
+        let large = String(repeating: "x", count: 8_000)
+        for row in 0..<20 { try cluster.run("INSERT INTO t (k, c, v, b) VALUES (1, \(row), \(row), '\(large)')", .all) }
+        #expect(try hotRows("SELECT c, b FROM t WHERE k = 1 AND v = 7", cluster) == nil)
+        #expect(try cluster.rows("SELECT c FROM t WHERE k = 1 AND v = 7", .all) == ["7"])
     }
 
     @Test func onlyARareValueInALargePartitionIsLeftToTheIndex() throws {

@@ -73,7 +73,8 @@ extension HotReads {
     }
 
     /// Writes to all of the first three nodes or to one alone, and holds what the hot path of a node answers against the general way.
-    func checkRandomReads(_ cluster: ClusterUnderTest, seed: UInt64, on reader: Int = 0) throws {
+    func checkRandomReads(_ cluster: ClusterUnderTest, seed: UInt64, on reader: Int = 0, isIndexed: Bool = false) throws
+    {
         var random = SeededGenerator(seed: seed)
         var (answered, left) = (0, 0)
         for _ in 0..<80 {
@@ -86,11 +87,12 @@ extension HotReads {
             let bounds: [String] = [
                 "", " AND c = \(random.below(12))", " AND c >= \(random.below(8))", " AND c < \(4 + random.below(8))",
             ]
-            let filter: String = random.oneIn(3) ? " AND v > 40" : ""
-            let text =
+            let filter: String = random.oneIn(3) || isIndexed ? " AND v > 40" : ""
+            let text: String =
                 "SELECT \(["c, v", "c, v", "count(*), max(v)", "c, writetime(v)"][random.below(4)])\(random.oneIn(2) ? ", s" : "") "
                 + "FROM t WHERE k = \(random.below(3))\(bounds[random.below(4)])\(filter) "
-                + "ORDER BY c \(random.oneIn(2) ? "ASC" : "DESC")\(random.oneIn(2) ? " LIMIT \(1 + random.below(4))" : "")"
+                + (isIndexed ? "" : "ORDER BY c \(random.oneIn(2) ? "ASC" : "DESC")")
+                + "\(random.oneIn(2) ? " LIMIT \(1 + random.below(4))" : "")"
                 + " ALLOW FILTERING"
             let hot = try hotRows(text, cluster, on: reader)
             let wanted: [String] = try cluster.rows(text, .all)
