@@ -14,6 +14,7 @@ struct ManualRepair: Sendable {
     /// Checkpoints are two seconds apart, and further if they are large.
     private static let pollsPerCheckpoint: Int = 8
     private static let checkpointRangesPerPoll: Int = 2_000
+    private static let savingText: String = "The repair has ended, and waits for this node's disk to save its progress"
 
     let options: RepairOptions
     let services: any RepairServices
@@ -63,6 +64,7 @@ struct ManualRepair: Sendable {
             pollCount = 0
             (checkpoint.rangeCount, checkpoint.doneRangeCount) = (report.rangeCount, report.doneRangeCount)
             checkpoint.progress = job.progress
+            if !isRunning { operation.note(wait: ManualRepair.savingText) }
             try await slot.save(report.state == .completed ? nil : checkpoint, services)
         }
         return try await result(
@@ -115,8 +117,9 @@ struct ManualRepair: Sendable {
     }
 
     private func result(_ report: RepairReport, _ operation: Job, advice: String?) async throws -> JSONValue {
-        // Persist the hashes, so that they need not be recomputed after a restart.
-        try await services.engine.saveHashes()
+        // Persist the hashes, so that they need not be recomputed after a restart. A stop does not wait for that.
+        operation.note(wait: ManualRepair.savingText)
+        if report.state != .cancelled { try await services.engine.saveHashes() }
         ManualRepair.note(report, operation)
         switch report.state {
         case .cancelled: throw CancellationError()
