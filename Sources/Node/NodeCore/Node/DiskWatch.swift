@@ -17,8 +17,10 @@ struct DiskWatch: Sendable {
         let limit: Duration
         var operation: UInt64?
         var age: Duration = .zero
-        /// The time of the operations right before the current one, if each has taken a second or more.
-        var slowRun: Duration = .zero
+        /// Whether the operations end, but take about a second each.
+        var isSlow: Bool = false
+        /// The operations that were seen in the last four seconds, if the disk was busy all the time.
+        var recent: [UInt64] = []
         var version: UInt64 = 0
         /// The time without any operation.
         var idleTime: Duration = .zero
@@ -26,15 +28,18 @@ struct DiskWatch: Sendable {
         /// Counts intervals instead of reading the clock, so that a pause of the process is no hang.
         mutating func sample(after interval: Duration) {
             let current: UInt64? = activity.current
-            if current != nil, current == operation {
-                age += interval
-            } else {
-                // Sampling can miss up to an interval of an operation, which must not interrupt a run.
-                let least: Duration = slowRun > .zero ? .seconds(1) - DiskWatch.interval : .seconds(1)
-                (slowRun, age) = (current != nil && age >= least ? slowRun + age : .zero, .zero)
-            }
+            age = current != nil && current == operation ? age + interval : .zero
             idleTime = current == nil && activity.version == version ? idleTime + interval : .zero
             (operation, version) = (current, activity.version)
+            guard let current else {
+                (isSlow, recent) = (false, [])
+                return
+            }
+            let sampleCount: Int = 1 + Int(Duration.seconds(4) / interval)
+            recent = (recent + [current]).suffix(sampleCount)
+            // The gap between the two limits keeps one faster operation from ending the state.
+            let endedCount: UInt64 = (current - recent[0]) / 2
+            isSlow = isSlow ? endedCount < 8 : recent.count == sampleCount && (1...4).contains(endedCount)
         }
     }
 
@@ -105,9 +110,7 @@ struct DiskWatch: Sendable {
             "a sync of \($0.name) has taken over \($0.limit.components.seconds) s"
         }
         // A write waits for up to two syncs, so it times out although each of them ends.
-        if watched[0].slowRun > .zero, watched[0].slowRun + watched[0].age >= watched[0].limit {
-            hung = "each recent sync of \(watched[0].name) has taken over 1 s"
-        }
+        if watched[0].isSlow { hung = "the recent syncs of \(watched[0].name) have taken about 1 s or more" }
         services.condition.note(.disk, hung.map { "has a disk that does not respond: \($0)" })
         messages.health.set(local, isStalled: hung != nil)
         messages.health.isLogInUse = watched[0].idleTime < .seconds(1)

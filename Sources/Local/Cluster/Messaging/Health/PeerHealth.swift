@@ -70,15 +70,20 @@ package final class PeerHealth: Sendable {
     /// That costs a round trip, so the measure is the median peer and not the best. Without samples of any peer, it is
     /// far behind once its disk takes half a second.
     package func lag(of local: NodeID, behind peers: [NodeID], at now: UInt64) -> UInt64 {
-        var all: [PeerCondition] = conditions(of: peers + [local], at: now)
-        guard let own = all.popLast(), !all.isEmpty else { return 0 }
-        if own.isStalled { return all.contains { !$0.isStalled } ? HealthEstimate.ceilingNanoseconds : 0 }
+        // A peer whose disk hangs is no alternative.
+        let (own, others): (PeerCondition, [HealthEstimate]) = state.withLock { state in
+            (
+                state.estimates[local]?.condition(at: now) ?? PeerCondition(),
+                peers.map { state.estimates[$0] ?? HealthEstimate() }.filter { !$0.isStalled }
+            )
+        }
+        if others.isEmpty { return 0 }
+        if own.isStalled { return HealthEstimate.ceilingNanoseconds }
+        let all: [PeerCondition] = others.map { $0.condition(at: now) }
         var writeTimes: [UInt64] = all.map(\.writes.yardstick)
         // A node that coordinates no writes knows only what its peers say, and how far away they are.
         if writeTimes.allSatisfy({ $0 == .max }) {
-            writeTimes = state.withLock { state in
-                peers.compactMap { state.estimates[$0]?.reportedWriteNanoseconds(at: now) }
-            }
+            writeTimes = others.compactMap { $0.reportedWriteNanoseconds(at: now) }
             if writeTimes.isEmpty { writeTimes = all.map(\.reads.yardstick) }
         }
         func lag(_ delay: PeerCondition.Delay, _ yardsticks: [UInt64]) -> UInt64 {

@@ -166,7 +166,7 @@ extension ShardMessages {
         let hasSlowReads: Bool = own.disk.nanoseconds >= ShardMessages.notableWaitNanoseconds
         let lacksWriteSamples: Bool =
             own.writes.nanoseconds >= ShardMessages.notableWaitNanoseconds
-            && health.conditions(of: peers, at: now).allSatisfy { $0.writes.yardstick == .max }
+            && health.conditions(of: peers, at: now).allSatisfy { $0.isStalled || $0.writes.yardstick == .max }
         guard hasSlowReads || lacksWriteSamples else { return }
         // In a large ring, the peers take turns, because those that share its writes may be any of them.
         let first: Int = peers.count > 8 ? 8 * Int(now / HealthEstimate.probeIntervalNanoseconds) : 0
