@@ -17,10 +17,10 @@ struct DiskWatch: Sendable {
         let limit: Duration
         var operation: UInt64?
         var age: Duration = .zero
-        /// Whether the operations end, but take about a second each.
+        /// Whether long operations recur, although each of them ends.
         var isSlow: Bool = false
-        /// The operations that were seen in the last four seconds, if the disk was busy all the time.
-        var recent: [UInt64] = []
+        /// For each sample of the last ten seconds, the operation that had lasted for 750 ms by then, if any.
+        var recent: [UInt64?] = []
         var version: UInt64 = 0
         /// The time without any operation.
         var idleTime: Duration = .zero
@@ -31,15 +31,11 @@ struct DiskWatch: Sendable {
             age = current != nil && current == operation ? age + interval : .zero
             idleTime = current == nil && activity.version == version ? idleTime + interval : .zero
             (operation, version) = (current, activity.version)
-            guard let current else {
-                (isSlow, recent) = (false, [])
-                return
-            }
-            let sampleCount: Int = 1 + Int(Duration.seconds(4) / interval)
-            recent = (recent + [current]).suffix(sampleCount)
-            // The gap between the two limits keeps one faster operation from ending the state.
-            let endedCount: UInt64 = (current - recent[0]) / 2
-            isSlow = isSlow ? endedCount < 8 : recent.count == sampleCount && (1...4).contains(endedCount)
+            recent = (recent + [age >= .milliseconds(750) ? current : nil]).suffix(Int(Duration.seconds(10) / interval))
+            let long: [UInt64] = recent.compactMap(\.self)
+            let count: Int = Set(long).count
+            // One long operation is common on a busy disk. Neither fast ones nor idle times in between end the state.
+            isSlow = isSlow ? count > 0 : count >= 4 || count >= 2 && interval * long.count >= .seconds(2)
         }
     }
 
@@ -110,7 +106,7 @@ struct DiskWatch: Sendable {
             "a sync of \($0.name) has taken over \($0.limit.components.seconds) s"
         }
         // A write waits for up to two syncs, so it times out although each of them ends.
-        if watched[0].isSlow { hung = "the recent syncs of \(watched[0].name) have taken about 1 s or more" }
+        if watched[0].isSlow { hung = "several recent syncs of \(watched[0].name) have taken about 1 s or more" }
         services.condition.note(.disk, hung.map { "has a disk that does not respond: \($0)" })
         messages.health.set(local, isStalled: hung != nil)
         messages.health.isLogInUse = watched[0].idleTime < .seconds(1)
