@@ -53,6 +53,11 @@ extension CoordinationFailure {
 }
 
 extension WriteKind {
+    /// The kind of a write whose progress is unknown. `batch` would promise that the batchlog completes it.
+    init(unfinishedPartitionCount count: Int, isLogged: Bool) {
+        self = count == 1 ? .simple : isLogged ? .batchLog : .unloggedBatch
+    }
+
     var writeType: WriteType {
         switch self {
         case .simple: .simple

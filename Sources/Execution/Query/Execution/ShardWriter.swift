@@ -120,11 +120,18 @@ final class ShardWriter: @unchecked Sendable {
         guard let timeout = context.timeout else {
             return try await dispatch(workItems, kind, isConditional: isConditional, context)
         }
-        let result: QueryResult? = try await host.abandoning(after: timeout, on: loop) { [self] in
+        return try await within(timeout, workItems, kind, isConditional: isConditional, context) { [self] in
             try await dispatch(workItems, kind, isConditional: isConditional, context)
         }
-        guard let result else { throw try abandonedWriteError(workItems, kind, isConditional: isConditional, context) }
-        return result
+    }
+
+    /// Runs a write that has a timeout of its own, and stops waiting for it when that has passed.
+    func within(
+        _ timeout: Duration, _ workItems: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool,
+        _ context: RequestContext, _ write: @escaping @Sendable () async throws -> QueryResult
+    ) async throws -> QueryResult {
+        if let result = try await host.abandoning(after: timeout, on: loop, write) { return result }
+        throw try abandonedWriteError(workItems, kind, isConditional: isConditional, context)
     }
 
     /// Returns the error for an abandoned write, which may still be applied.
@@ -141,9 +148,9 @@ final class ShardWriter: @unchecked Sendable {
             return coordination.view.cqlError(
                 .outcomeUnknown(context.serialConsistency, received: 0, required: plan.writeRule(quorum).needed))
         }
-        let isSerial: Bool = workItems.contains { $0.table.transactionalMode != .off }
-        let batch: WriteKind = kind != .logged ? .unloggedBatch : isSerial ? .batchLog : .batch
-        let writeKind: WriteKind = first.table.isCounter ? .counter : workItems.count == 1 ? .simple : batch
+        let writeKind: WriteKind =
+            first.table.isCounter
+            ? .counter : WriteKind(unfinishedPartitionCount: workItems.count, isLogged: kind == .logged)
         return .writeTimeout(writeKind.writeType, level, received: 0, required: plan.writeRule(level).needed)
     }
 

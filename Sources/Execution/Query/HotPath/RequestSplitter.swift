@@ -26,7 +26,10 @@ package final class SplitWrite: Sendable {
     /// The table of each partition.
     package var tables: [TableDefinition] { batch.workItems.map { $0.table.definition } }
 
-    fileprivate var kind: WriteKind { batch.workItems.count == 1 ? .simple : .unloggedBatch }
+    fileprivate var kind: WriteKind { WriteKind(unfinishedPartitionCount: batch.workItems.count, isLogged: isLogged) }
+
+    /// The timeout of a BATCH message, or `.max` for the configured one.
+    package var timeoutNanoseconds: UInt64 { batch.timeoutNanoseconds }
 
     /// The error for a part that does not become durable in time.
     package var timeout: CQLError { .writeTimeout(kind.writeType, level, received: 0, required: 1) }
@@ -173,6 +176,14 @@ package struct RequestSplitter {
         return SplitWrite(batch, level, isLogged: isLogged, memory: memory)
     }
 
+    /// The error for a write whose deadline has passed while it waited for this node.
+    package func timeoutError(of write: SplitWrite) -> CQLError {
+        let (table, token): (CompiledTable, Token) = (write.batch.workItems[0].table, write.batch.workItems[0].token)
+        guard let plan = try? executor.placements.replicaPlan(of: table, token) else { return write.timeout }
+        return .writeTimeout(
+            write.kind.writeType, write.level, received: 0, required: plan.writeRule(write.level).needed)
+    }
+
     package func shard(ofPart part: Int, of write: SplitWrite) -> Int {
         executor.slices.shard(of: write.batch.workItems[part].token)
     }
@@ -184,7 +195,7 @@ package struct RequestSplitter {
         var ticket: WriteTicket = WriteTicket(.client, schemaEpoch: write.batch.schemaEpoch)
         if write.isLogged, let memory = write.memory {
             if executor.coordination.writes.gate(for: write.level).mustWait { return .noRoom }
-            let deadline: Deadline = Deadline(executor.configuration.timeouts.write, executor.time)
+            let deadline: Deadline = request.deadline ?? Deadline(executor.configuration.timeouts.write, executor.time)
             return hotPath.startWriteTask(byteCount: write.byteCount, observer, tag) { [executor, ticket] in
                 defer { executor.writer.noteEnd(of: memory.charge) }
                 try await executor.writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)

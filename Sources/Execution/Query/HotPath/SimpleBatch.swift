@@ -15,6 +15,8 @@ package struct SimpleBatch: Sendable {
     private var firstHashes = SIMD4<UInt64>()
     /// The indexes of the mutations that have more than rows, to which no row can be appended.
     private var closedIndexes: Set<Int> = []
+    /// The shortest USING TIMEOUT of its statements or, if they have none, that of the service level; otherwise `.max`.
+    private(set) var timeoutNanoseconds: UInt64 = .max
     let schemaEpoch: UInt64
     private let statementCount: Int
 
@@ -34,9 +36,7 @@ package struct SimpleBatch: Sendable {
         _ login: Login?, listsStatements: Bool, on executor: ShardExecutor
     ) -> SimpleBatch? {
         var statementRequest = FastRequest(request.parameters, body: body, version: version)
-        guard statementRequest.isSupported, request.type != .counter, !request.parameters.hasNames,
-            login?.serviceLevel.timeoutMilliseconds == nil
-        else { return nil }
+        guard statementRequest.isSupported, request.type != .counter, !request.parameters.hasNames else { return nil }
         let timestamp: Int64 = clientTimestamp ?? executor.nextTimestamp()
         if clientTimestamp == nil, executor.dataClock.needsSlowPath { return nil }
         var batch = SimpleBatch(statementCount: request.statementCount, schemaEpoch: executor.catalog.epoch)
@@ -49,7 +49,7 @@ package struct SimpleBatch: Sendable {
         while let entry = cursor.next(in: bytes) {
             guard entry.isPrepared, let id = StatementID(bytes.bytes(of: entry.queryOrID)) else { return nil }
             if last?.id != id {
-                guard let next = executor.fastStatement(id), !next.isRead, !next.isCounter, next.timeout == nil,
+                guard let next = executor.fastStatement(id), !next.isRead, !next.isCounter,
                     login?.permits(next.prepared) ?? true
                 else {
                     return nil
@@ -59,6 +59,12 @@ package struct SimpleBatch: Sendable {
             guard let statement = last?.statement else { return nil }
             statementRequest.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
             (statementRequest.parameters.valuesOffset, statementRequest.parameters.valueCount) = (0, entry.valueCount)
+            if statement.timeout != nil {
+                guard let own = executor.hotPath.timeoutNanoseconds(of: statement, statementRequest, or: .max) else {
+                    return nil
+                }
+                batch.timeoutNanoseconds = min(batch.timeoutNanoseconds, own)
+            }
             guard executor.hotPath.turnStepCount < stepLimit,
                 !statement.computesValues || executor.hotPath.bind(&statementRequest, statement)
             else {
@@ -70,8 +76,13 @@ package struct SimpleBatch: Sendable {
             else { return nil }
             if listsStatements { batch.statements.append(statement.prepared) }
         }
+        if batch.timeoutNanoseconds == .max, let milliseconds = login?.serviceLevel.timeoutMilliseconds {
+            batch.timeoutNanoseconds = UInt64(milliseconds) * 1_000_000
+        }
         return batch
     }
+
+    package var timeout: Duration? { timeoutNanoseconds == .max ? nil : .nanoseconds(timeoutNanoseconds) }
 
     /// Adds one statement's mutation. Returns false if it cannot be merged with its partition's existing mutation.
     mutating func add(_ buffers: FastBuffers, _ statement: FastStatement, _ token: Token) -> Bool {
@@ -155,7 +166,12 @@ extension ShardExecutor {
             try chargeWrites(batch.workItems, context)
         }
         defer { requests.recordBatch(kind.statisticsIndex, partitions: batch.workItems.count) }
-        return try await writer.write(encoded: batch.workItems, kind, context)
+        guard let timeout = context.timeout else {
+            return try await writer.write(encoded: batch.workItems, kind, context)
+        }
+        return try await writer.within(timeout, batch.workItems, kind, isConditional: false, context) { [writer] in
+            try await writer.write(encoded: batch.workItems, kind, context)
+        }
     }
 }
 

@@ -30,7 +30,7 @@ package enum LiteralBinding {
 
 /// Converts constants that have bypassed the parser (`StatementOutline`).
 ///
-/// Hot: runs once per constant. Text, integers and blobs allocate nothing.
+/// Hot: runs once per constant. Text, integers, blobs and durations allocate nothing.
 extension LiteralBinding {
     /// Appends the value of a constant. Returns false if it needs the binder, which also reports any error.
     static func append(
@@ -43,6 +43,7 @@ extension LiteralBinding {
         case (.string, .text), (.string, .ascii): appendUnquoted(text, to: &writer)
         case (.integer, .int) where text.count <= 9: writer.write(Int32(truncatingIfNeeded: number(text)))
         case (.integer, .bigint) where text.count <= 18: writer.write(number(text))
+        case (.duration, _) where text.count <= 7: appendDuration(text, to: &writer)
         // 'now' is a function call.
         case (.string, .timestamp) where text.count == 3: return false
         default:
@@ -58,6 +59,19 @@ extension LiteralBinding {
         let isNegative: Bool = text.first == UInt8(ascii: "-")
         let magnitude: Int64 = text.dropFirst(isNegative ? 1 : 0).reduce(0) { $0 &* 10 &+ Int64($1 & 0x0F) }
         return isNegative ? -magnitude : magnitude
+    }
+
+    /// - Parameter text: an integer and one of the units that an outline accepts.
+    private static func appendDuration(_ text: UnsafeRawBufferPointer, to writer: inout ByteWriter) {
+        let (unitLength, milliseconds): (Int, Int64) =
+            switch Unicode.Scalar(text[text.count &- 1]) {
+            case "h": (1, 3_600_000)
+            case "m": (1, 60_000)
+            default: text[text.count &- 2] == UInt8(ascii: "m") ? (2, 1) : (1, 1_000)
+            }
+        // The months and days are zero.
+        writer.write(UInt16(0))
+        writer.writeVint(number(UnsafeRawBufferPointer(rebasing: text.dropLast(unitLength))) * milliseconds * 1_000_000)
     }
 
     private static func appendBlob(_ digits: UnsafeRawBufferPointer, to writer: inout ByteWriter) -> Bool {

@@ -7,7 +7,7 @@ public import Primitives
 ///     INSERT INTO t (k, v) VALUES (7, 'it''s')   ─▶   INSERT INTO t (k, v) VALUES (?, ?)   and   7 · it''s
 ///
 /// It supports a small subset of CQL and rejects anything that the lexer could interpret differently: comments, named
-/// markers, collections, arithmetic, casts and durations.
+/// markers, collections, arithmetic, casts, and durations other than a number of hours, minutes, seconds or milliseconds.
 ///
 /// Hot: one pass over each unprepared statement. It allocates nothing once warm.
 public struct StatementOutline: ~Copyable {
@@ -147,6 +147,12 @@ private struct OutlineScan {
         if byte(offset) == UInt8(ascii: "-") { offset &+= 1 }
         guard skip(while: { Lexer.isDigit($0) }) else { return nil }
         let integerEnd: Int = offset
+        switch Unicode.Scalar(byte(offset)) {
+        case "h", "m", "s":
+            offset &+= byte(offset) == UInt8(ascii: "m") && byte(offset &+ 1) == UInt8(ascii: "s") ? 2 : 1
+            return .duration
+        default: break
+        }
         if byte(offset) == UInt8(ascii: ".") {
             offset &+= 1
             skip { Lexer.isDigit($0) }

@@ -32,6 +32,15 @@ struct RequestWatch {
         return true
     }
 
+    /// Watches a batch whose parts have yet to run.
+    func begin(_ batch: SplitWrite, _ request: FastRequest) {
+        session.watched.begin(
+            WatchedRequests.Entry(
+                tag: request.tag, statement: nil, batch: batch, startNanoseconds: session.clockNanoseconds,
+                deadlineNanoseconds: request.deadlineNanoseconds, audit: nil))
+        endStart()
+    }
+
     func endStart() {
         guard let deadline = session.watched.keepCurrent(), deadline != .max else { return }
         check(at: deadline + RequestWatch.graceNanoseconds)
@@ -118,12 +127,14 @@ struct RequestWatch {
         }
         for entry in overdue.sorted(by: { $0.tag < $1.tag }) {
             let tag = RequestTag(bits: entry.tag)
-            let failure: CQLError = entry.statement.timeoutError(at: tag.consistency)
+            let failure: CQLError =
+                entry.statement?.timeoutError(at: tag.consistency)
+                ?? entry.batch.map(session.executor.splitter.timeoutError(of:)) ?? tag.timeout
             session.watched.abandon(entry.tag)
             // Otherwise abandoned requests would keep later ones in the queue beyond their own timeouts.
             session.inFlight.deferredCount += 1
             audit(entry, failure)
-            session.answer(failure, tag.stream, entry.statement.isRead ? .read : .write)
+            session.answer(failure, tag.stream, entry.statement?.isRead == true ? .read : .write)
         }
         if !overdue.isEmpty { session.scheduleFlush() }
         let next: UInt64? = timed.map { $0.deadlineNanoseconds + RequestWatch.graceNanoseconds }.filter { $0 > now }

@@ -42,7 +42,12 @@ struct SplitRequests {
         let tag: RequestTag = RequestTag(
             stream: stream, consistency: request.parameters.consistency, start: session.clockNanoseconds,
             statement: RequestTag.batchNumber)
-        start(write, FastRequest(request.parameters, body: body, version: session.version, tag: tag.bits))
+        var whole: FastRequest = FastRequest(request.parameters, body: body, version: session.version, tag: tag.bits)
+        if write.timeoutNanoseconds != .max {
+            whole.deadlineNanoseconds = session.clockNanoseconds + write.timeoutNanoseconds
+            session.watch.begin(write, whole)
+        }
+        start(write, whole)
         return true
     }
 

@@ -161,6 +161,9 @@ package struct StatementRun {
         _ batch: Batch, _ kind: BatchStatement.Kind, encoded simple: SimpleBatch
     ) async throws -> QueryResult {
         running.statements = simple.statements
+        var batch: Batch = batch
+        batch.context.timeout = simple.timeout
+        batch.context.applyTimeLimits(executor.host.time)
         let executor: ShardExecutor = self.executor
         return counted(
             try await executor.measured(nil, batch.context) { try await executor.write(simple, kind, batch.context) })

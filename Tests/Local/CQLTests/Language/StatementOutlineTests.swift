@@ -17,8 +17,8 @@ import Testing
     }
 
     @Test(arguments: [
-        "a = 1 -- 2", "a = /* 1 */ 2", "a = $$1$$", "a = :b", "a = [1]", "a = 1+2", "a = (int) 1", "a = 1h", "a = 'b",
-        "1",
+        "a = 1 -- 2", "a = /* 1 */ 2", "a = $$1$$", "a = :b", "a = [1]", "a = 1+2", "a = (int) 1", "a = 1h5m", "a = 'b",
+        "a = 1mo", "1",
     ])
     func whatIsNotSimpleHasNone(text: String) {
         #expect(outline(text) == nil)
@@ -31,13 +31,14 @@ import Testing
 
     @Test func theLexerSeesTheSameWithConstantsInThePlacesOfTheGaps() {
         let pieces =
-            #" | | |=|=|,|(|)|<|.|;|a|e|x|P|true|null|1|0|0x|-|'|'a'|"|?|d|ä|a2345678-3f90-4c93-8f61-eabfa4a803e2"#
+            #" | | |=|=|,|(|)|<|.|;|a|e|x|P|true|null|1|0|0x|-|'|'a'|"|?|d|m|s|h|ä|a2345678-3f90-4c93-8f61-eabfa4a803e2"#
             .split(separator: "|")
         let kinds: [LiteralKind: Lexeme.Kind] = [
             .string: .string, .integer: .integer, .float: .float, .boolean: .boolean, .uuid: .uuid, .hexadecimal: .blob,
+            .duration: .duration,
         ]
         var (generator, constantCount) = (SeededGenerator(seed: 1), 0)
-        for _ in 0..<20_000 {
+        for _ in 0..<40_000 {
             let text = "a=" + (0...generator.below(7)).map { _ in pieces[generator.below(pieces.count)] }.joined()
             guard let made = outline(text) else { continue }
             let (whole, shape) = (Lexer(Array(text.utf8)), Lexer(Array(made.text.utf8)))

@@ -46,6 +46,78 @@ import Testing
         }
     }
 
+    /// Tracing sends a batch to the general path, which must give the same answer.
+    @Test(arguments: [BatchType.logged, .unlogged], [(false, false), (true, false), (false, true), (true, true)])
+    func aTimedOutBatchGetsOneResponseInTime(type: BatchType, form: (isServiceLevel: Bool, isTraced: Bool)) throws {
+        let cluster = try AccessFixture.started(
+            AccessFixture.createRole("ann"), "CREATE SERVICE LEVEL brief WITH timeout = 300ms",
+            "ATTACH SERVICE LEVEL brief TO ann", "GRANT ALL ON k.t TO ann")
+        try cluster.run { cluster in
+            let client = try await cluster.clients.open(to: cluster.node, version: .v4)
+            _ = try await client.logIn(form.isServiceLevel ? "ann" : "cassandra")
+            var inserts: [PreparedResult] = []
+            for suffix in form.isServiceLevel ? [""] : [" USING TIMEOUT 9s", " USING TIMEOUT 300ms", ""] {
+                inserts.append(try await client.prepare(NodeFixture.insert + suffix))
+            }
+            let statements = Self.rows.enumerated().map {
+                BatchedStatement(.prepared(inserts[$0 % inserts.count].statementID), values: $1)
+            }
+            let batch = client.message(.batch, stream: 1, flags: form.isTraced ? [.tracing] : []) {
+                $0.writeBatch(type, statements: statements, options: QueryOptions(), version: client.version)
+            }
+            client.send(batch)
+            #expect(try await client.next().error == nil)
+            let (before, start) = (try await Self.generalCount(cluster), cluster.world.nowNanoseconds)
+            Self.slowDisk(cluster, seconds: 1)
+            client.send(batch)
+            let error = try await client.next().error
+            guard case .writeTimeout(_, _, 0, 1, let written, _)? = error else {
+                Issue.record("\(String(describing: error))")
+                return
+            }
+            #expect(written == (type == .logged ? .batchLog : .unloggedBatch))
+            #expect((300..<350).contains((cluster.world.nowNanoseconds - start) / 1_000_000))
+            #expect(try await Self.generalCount(cluster) - before == (form.isTraced ? 1 : 0))
+            Self.slowDisk(cluster, seconds: 0)
+            try await cluster.letTimePass(.seconds(5))
+            #expect(
+                try await client.query("SELECT count(*) FROM k.t", stream: 1).rows() == [[[0, 0, 0, 0, 0, 0, 0, 8]]])
+        }
+    }
+
+    @Test func anUnpreparedStatementHasItsTimeoutOnTheHotPath() throws {
+        try NodeFixture.started().run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            let insert = "INSERT INTO k.t (id, v) VALUES (1, 'x') USING TIMEOUT "
+            #expect(try await client.query(insert + "5s").error == nil)
+            let before = try await Self.generalCount(cluster)
+            Self.slowDisk(cluster, seconds: 3)
+            for (timeout, milliseconds) in [("300ms", UInt64(300)), ("1s", 1_000), ("70ms", 70)] {
+                let start = cluster.world.nowNanoseconds
+                #expect(try await client.query(insert + timeout).error?.code == 0x1100)
+                #expect((milliseconds..<milliseconds + 50).contains((cluster.world.nowNanoseconds - start) / 1_000_000))
+            }
+            #expect(try await client.query(insert + "1m").error == nil)
+            #expect(try await Self.generalCount(cluster) == before)
+            for timeout in ["25h", "-1s"] { #expect(try await client.query(insert + timeout).error?.code == 0x2200) }
+        }
+    }
+
+    @Test func aDurationConstantHasTheValueThatTheParserGivesIt() throws {
+        try NodeFixture.started().run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            #expect(try await client.query("CREATE TABLE k.d (id int PRIMARY KEY, d duration)").error == nil)
+            for unit in ["ms", "s", "m", "h"] {
+                for text in ["0", "-0", "007", "-12", "99999", "999999", "2562047"].map({ $0 + unit }) {
+                    #expect(try await client.query("INSERT INTO k.d (id, d) VALUES (1, \(text))").error == nil)
+                    let stored = try await client.query("SELECT d FROM k.d WHERE id = 1").rows()
+                    #expect(try stored == [[CQLDuration(text: text).valueBytes]], "\(text)")
+                }
+            }
+            #expect(try await client.query("INSERT INTO k.d (id, d) VALUES (1, 2562048h)").error != nil)
+        }
+    }
+
     /// More requests time out than a session may have pending.
     @Test func abandonedRequestsDoNotDelayLaterOnes() throws {
         try NodeFixture.started(shardCount: 1).run { cluster in

@@ -8,7 +8,9 @@ import Query
 struct WatchedRequests {
     struct Entry {
         let tag: UInt64
-        let statement: FastStatement
+        /// Nil for a batch.
+        let statement: FastStatement?
+        var batch: SplitWrite?
         let startNanoseconds: UInt64
         let deadlineNanoseconds: UInt64
         let audit: AuditTemplate?
