@@ -348,6 +348,11 @@ package final class SelectRun: @unchecked Sendable {
     private func matches(_ filter: borrowing Filter, at index: Int, _ words: inout AnalyzedFilter.RowWords) throws
         -> Bool
     {
+        if let comparison = filters.comparison(at: index) {
+            guard position.regulars.values[filter.column.slot].hasValue else { return false }
+            try bindings.meter.add(2 * WorkMeter.shortByteCount)
+            if let isMatch = comparison.matches(position.regulars.bytes(filter.column.slot)) { return isMatch }
+        }
         guard let value = try position.array(filter.column, bindings.meter) else { return false }
         if let analyzed = filters.analyzed(at: index) {
             analysisStepCount &+= value.count >> 7

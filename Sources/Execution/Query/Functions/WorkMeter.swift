@@ -12,7 +12,7 @@ final class WorkMeter: Sendable {
     /// What a function costs for each byte that it converts.
     static let unitsPerByte: Int = 16
     /// Numbers of up to this many bytes cost no more than other values.
-    private static let shortByteCount: Int = 64
+    static let shortByteCount: Int = 64
     /// Atomic because the partitions of one write can be on several shards.
     private let unitCount: Atomic<Int> = Atomic(0)
     private let unitLimit: Int

@@ -1,11 +1,20 @@
 /// The forms of a statement's filters that are built once from the bound values, by the index of the filter.
 struct PreparedFilters: Sendable {
-    private let membership: [MembershipFilter?]
+    private enum Form: Sendable {
+        case comparison(ComparisonFilter)
+        case membership(MembershipFilter)
+        case unprepared
+    }
+
+    private let forms: [Form]
     /// Empty if no filter analyzes text.
     private let analyzed: [AnalyzedFilter?]
 
     init(_ filters: [Filter], _ bindings: Bindings) {
-        self.membership = MembershipFilter.all(of: filters, bindings)
+        self.forms = filters.map {
+            ComparisonFilter($0, bindings).map(Form.comparison) ?? MembershipFilter($0, bindings).map(Form.membership)
+                ?? .unprepared
+        }
         self.analyzed = AnalyzedFilter.all(of: filters, bindings)
     }
 
@@ -13,5 +22,12 @@ struct PreparedFilters: Sendable {
     func analyzed(at index: Int) -> AnalyzedFilter? { index < analyzed.count ? analyzed[index] : nil }
 
     @inline(__always)
-    func membership(at index: Int) -> MembershipFilter? { index < membership.count ? membership[index] : nil }
+    func comparison(at index: Int) -> ComparisonFilter? {
+        if index < forms.count, case .comparison(let filter) = forms[index] { filter } else { nil }
+    }
+
+    @inline(__always)
+    func membership(at index: Int) -> MembershipFilter? {
+        if index < forms.count, case .membership(let filter) = forms[index] { filter } else { nil }
+    }
 }

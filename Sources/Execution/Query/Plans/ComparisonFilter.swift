@@ -1,0 +1,31 @@
+import CQL
+import DataModel
+import Primitives
+
+/// A filter that compares a regular column with a short value. That value is evaluated once, and no row is copied.
+struct ComparisonFilter: Sendable {
+    private let comparison: ComparisonOperator
+    private let form: ByteComparableEncoding
+    private let operand: [UInt8]
+
+    /// Returns nil for other conditions, and for an invalid value, which `Filter.matches` reports.
+    init?(_ filter: borrowing Filter, _ bindings: borrowing Bindings) {
+        guard filter.column.kind == .regular, filter.analysis == nil, !filter.comparesAsIPv6,
+            case .compare(let comparison, let expression) = filter.check
+        else { return nil }
+        switch expression {
+        case .constant, .marker: break
+        default: return nil
+        }
+        guard let operand = try? filter.required(expression, bindings), operand.count <= WorkMeter.shortByteCount else {
+            return nil
+        }
+        (self.comparison, self.form, self.operand) = (comparison, filter.column.form, operand)
+    }
+
+    /// Returns nil for a long value, whose comparison `Filter.matches` must meter.
+    func matches(_ value: UnsafeRawBufferPointer) -> Bool? {
+        guard value.count <= WorkMeter.shortByteCount else { return nil }
+        return Filter.holds(comparison, form.order(value.bytes, operand.span.bytes))
+    }
+}
