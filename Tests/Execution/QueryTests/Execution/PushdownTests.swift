@@ -50,6 +50,28 @@ import Testing
         }
     }
 
+    /// Small rows, for which the requests and digests of each page weigh most.
+    @Test(arguments: cases([100], long: [1_000]))
+    func aCountOfSmallRowsSendsOnePercentOfTheTable(partitionCount: Int) throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, formats: .newest, "CREATE TABLE ks.t (k int, c int, n bigint, v text, PRIMARY KEY (k, c))")
+        let (rows, rowCount) = ((0..<1_000).map(String.init).joined(separator: ", "), partitionCount * 1_000)
+        for key in 0..<partitionCount {
+            try cluster.run(
+                "UPDATE t SET n = 2, v = 'twenty-eight bytes of a text' WHERE k = \(key) AND c IN (\(rows))", .all)
+        }
+        for level in [Consistency.one, .quorum] {
+            for (text, expected) in [
+                ("SELECT count(*) FROM t", ["\(rowCount)"]), ("SELECT sum(n) FROM t", ["\(2 * rowCount)"]),
+                ("SELECT k FROM t WHERE n = 3 ALLOW FILTERING", []),
+            ] {
+                let (found, byteCount) = try measured(cluster) { try cluster.rows(text, level) }
+                #expect(found == expected)
+                #expect(byteCount <= rowCount * 44 / 100, "\(level): \(text)")
+            }
+        }
+    }
+
     @Test func aSmallColumnTravelsWithoutTheLargeValueBesideIt() throws {
         let cluster = try ClusterUnderTest(
             nodes: 6, formats: .newest, "CREATE TABLE ks.t (k int, c int, n int, v text, PRIMARY KEY (k, c))")
