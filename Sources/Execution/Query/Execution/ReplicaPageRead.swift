@@ -412,7 +412,15 @@ final class ReplicaPageRead: @unchecked Sendable {
 
     private func page(_ request: PageRequest, from plan: ReplicaPlan) async throws -> MergedPage {
         if let serial { return try await serial.page(request, plan) }
-        return try await proxy.page(request, plan, level, table, read.deadline, trace)
+        let page: MergedPage = try await proxy.page(request, plan, level, table, read.deadline, trace)
+        // Cleanup may have deleted the local rows meanwhile. A remote replica rejects an outdated placement by itself.
+        if plan.placement != proxy.coordination.view.placementEpoch, plan.localPosition >= 0,
+            case .range = request.command.partitions,
+            try !proxy.placements.entry(of: table).localTokens.contains(request.command.partitions.tokens)
+        {
+            throw PlacementMoved()
+        }
+        return page
     }
 
     /// Reads all pages of one part.

@@ -19,8 +19,12 @@ final class SelectRead: @unchecked Sendable {
     /// Whether a scan may read the local replica without pages and digests, if its level needs no other replica.
     var mayScanLocalReplica = false
     var scansLocalReplica = false
+    /// The placement when it began. Nil for a scan that `ReplicaPageRead` has read, which checks each page.
+    var uncheckedPlacement: Placement?
     /// Whether its partitions are read as one transaction, and nothing else has been read.
     var isOneTransaction: Bool = false
+    /// Whether single rows are read without a cursor, which neither traces nor paces them.
+    let looksUpRows: Bool
     /// The rows that shards rejected before they reached `run`.
     private let prefilteredRowCount: Atomic<Int> = Atomic(0)
     /// The range that remained for this page of a scan.

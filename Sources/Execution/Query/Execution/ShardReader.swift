@@ -103,12 +103,16 @@ final class ShardReader: @unchecked Sendable {
         read.mayScanLocalReplica = mayScanLocally && !plan.isRanked && context.trace == nil && store.log.failure == nil
         let isUnbuilt: Bool = store.table(plan.table.definition.id)?.isUnbuiltView ?? false
         let isAcrossPartitions: Bool = read.commands.count > 1 || !plan.restrictions.namesPartitions
-        let placement: Placement? = plan.table.isComputed ? nil : try? proxy.placements.entry(of: plan.table).placement
+        if !plan.table.isComputed { read.uncheckedPlacement = try? proxy.placements.entry(of: plan.table).placement }
         let deferredCount: Int = node.deferredTombstones.take(for: read.commands, of: plan.table)
         defer { if plan.restrictions.allowsFiltering, !read.hasPassedOverIndex { noteFiltering(read, plan, context) } }
         do {
             try await execute(read, plan, bindings, context)
             read.run.tombstones.report(atLeast: deferredCount)
+            try checkPlacement(of: read)
+        } catch is RangesHandedOver {
+            context.trace?.add("This node has handed ranges over during the read: reading again")
+            return try await select(requestedPlan, values, context, text: text, mayScanLocally: mayScanLocally)
         } catch is StorageError where read.scansLocalReplica {
             return try await select(requestedPlan, values, context, text: text, mayScanLocally: false)
         } catch {
@@ -116,10 +120,6 @@ final class ShardReader: @unchecked Sendable {
                 node.reportTombstones(TombstoneReport(read, plan, context, isFailure: true))
             }
             throw error
-        }
-        if let placement, hasLostRanges(of: plan.table, since: placement) {
-            context.trace?.add("This node has handed ranges over during the read: reading again")
-            return try await select(requestedPlan, values, context, text: text, mayScanLocally: mayScanLocally)
         }
         let warnings: [String] = read.run.tombstoneWarnings(text, limit: node.limits.tombstoneWarnCount)
         if !warnings.isEmpty { node.reportTombstones(TombstoneReport(read, plan, context, isFailure: false)) }
@@ -140,12 +140,16 @@ final class ShardReader: @unchecked Sendable {
         return QueryResult(.rows(rows), warnings: plan.warnings + warnings + notes)
     }
 
-    /// Returns whether cleanup may have deleted local rows that a read had yet to reach. Remote replicas reject a
-    /// request planned with an outdated placement, but local reads have no such check.
-    private func hasLostRanges(of table: CompiledTable, since previous: Placement) -> Bool {
-        guard let current = try? proxy.placements.entry(of: table).placement, current !== previous else { return false }
-        let local: NodeID = coordination.view.local
-        return !TokenRanges(previous.ranges(of: local)).subtracting(TokenRanges(current.ranges(of: local))).isEmpty
+    private struct RangesHandedOver: Error {}
+
+    /// Fails if cleanup may have deleted local rows that a read had yet to reach. Remote replicas reject a request
+    /// planned with an outdated placement, but the local shards have no such check.
+    private func checkPlacement(of read: SelectRead) throws(RangesHandedOver) {
+        guard let previous = read.uncheckedPlacement,
+            let current = try? proxy.placements.entry(of: read.run.plan.table), current.placement !== previous,
+            !current.localTokens.contains(TokenRanges(previous.ranges(of: coordination.view.local)))
+        else { return }
+        throw RangesHandedOver()
     }
 
     private func execute(
@@ -181,7 +185,11 @@ final class ShardReader: @unchecked Sendable {
             read.isOneTransaction =
                 context.consistency.isSerial && context.pagingState == nil
                 && (2...SerialRead.partitionLimit).contains(read.commands.count)
-            try await readStored(read, plan, context)
+            if try await readStored(read, plan, context) == .pages, !plan.restrictions.namesPartitions,
+                !context.consistency.isSerial
+            {
+                read.uncheckedPlacement = nil
+            }
         }
         try read.run.finish()
     }
@@ -222,8 +230,12 @@ final class ShardReader: @unchecked Sendable {
         }
     }
 
+    private enum RowSource { case pages, localShards }
+
     /// Reads one page of stored rows.
-    private func readStored(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws {
+    @discardableResult
+    private func readStored(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws -> RowSource
+    {
         let placed: [PlacedRead]? = try proxy.placedParts(read.commands, plan, context.consistency)
         read.scansLocalReplica = false
         if let placed, read.mayScanLocalReplica, case .range? = read.commands.first?.partitions {
@@ -240,8 +252,14 @@ final class ShardReader: @unchecked Sendable {
                 }
             }
             if read.endsInside, let last = parts.indices.last { parts[last].endsInside = true }
-            return try await ReplicaPageRead(proxy, read, plan, context).run(parts)
+            try await ReplicaPageRead(proxy, read, plan, context).run(parts)
+            return .pages
         }
+        try await readLocalShards(read, plan, context)
+        return .localShards
+    }
+
+    private func readLocalShards(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws {
         context.trace?.addRead(read.commands, of: plan.table)
         defer { context.trace?.addRows(live: read.run.rowCount, tombstones: read.run.tombstoneCount) }
         if plan.aggregatesRange, read.commands.count == 1, let density = density(of: plan) {
@@ -253,6 +271,8 @@ final class ShardReader: @unchecked Sendable {
         var next = 0
         while next < read.commands.count {
             read.noteProgress(through: read.commands[next].partitions.start.token)
+            // A long aggregate must not finish a scan whose result will be discarded.
+            if plan.aggregatesRange { try checkPlacement(of: read) }
             if group.executors.count > 1, read.canReadAhead(from: next) {
                 let end: Int = min(read.readAheadEnd, next + window(from: next, of: read, plan))
                 context.trace?.add("Reading \(end - next) partitions")
