@@ -79,6 +79,7 @@ measure_in_process() {
         slice{,-in-5,-second-page,-filter,-count}:32:4096 insert{,-v3,-now,-json,-static}:32:8192 \
         {update-{map,set,counter},delete-range,unlogged-1}:32:8192 {insert-view,update-if,unlogged-10,logged-2}:32:2048
     counted periodic anybody select-{timeout,in-1}:32:16384 insert-timeout:32:8192
+    counted periodic anybody matches-10:32:1024
     # A page ahead of range tombstones may cost twice as much as one without them.
     counted periodic anybody threads{,-before-ranges}:32:4096 flush threads{,-before-ranges}:32:4096
     counted periodic replicated threads{,-before-ranges}:32:2048

@@ -120,7 +120,7 @@ enum Measure {
             clients.append(client)
         }
         if let first = order.steps.compactMap(\.self).first(where: { $0.statement != nil }) {
-            try await first.name.hasPrefix("threads") ? owner.prepareThreads() : owner.prepareApplication()
+            try await owner.prepareTables(for: first.name)
         }
         // The builds of the view and the index must not count.
         if order.nodeCount > 1 { try await host.time.sleep(for: .seconds(30)) }

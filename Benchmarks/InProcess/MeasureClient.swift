@@ -227,19 +227,18 @@ final class MeasureClient: @unchecked Sendable {
     }
 
     /// Creates and fills the tables of `MeasuredStatement`.
-    func prepareApplication() async throws {
-        for text in MeasuredStatement.schema { try await query(text) }
-        for fill in MeasuredStatement.fills {
-            try await send(requests(fill, burst: 32), MeasuredStatement.partitionCount, 32)
-        }
-    }
-
-    func prepareThreads() async throws {
-        try await query(MeasuredStatement.threadsSchema)
-        try await query(MeasuredStatement.threadsRows)
-        for deletion in MeasuredStatement.threadsDeletions {
-            try await send(requests(deletion, burst: 32), MeasuredStatement.partitionCount, 32)
-        }
+    /// Creates and fills the tables of the statement with this name.
+    func prepareTables(for name: String) async throws {
+        let (texts, fills): ([String], [MeasuredStatement]) =
+            if name.hasPrefix("threads") {
+                ([MeasuredStatement.threadsSchema, MeasuredStatement.threadsRows], MeasuredStatement.threadsDeletions)
+            } else if name.hasPrefix("matches") {
+                (MeasuredStatement.matchesSchema, MeasuredStatement.matchesFills)
+            } else {
+                (MeasuredStatement.schema, MeasuredStatement.fills)
+            }
+        for text in texts { try await query(text) }
+        for fill in fills { try await send(requests(fill, burst: 32), MeasuredStatement.partitionCount, 32) }
     }
 
     /// Returns a request for each partition, in bursts.

@@ -42,6 +42,14 @@ struct MeasuredStatement: Sendable {
         Self("DELETE FROM bench.threads WHERE k = 1 AND a = \($0) AND b = ?")
     }
 
+    /// Ten partitions for each value of the index.
+    static let matchesSchema: [String] = [
+        "CREATE TABLE bench.tens (k int PRIMARY KEY, g int)", "CREATE INDEX ON bench.tens (g) USING 'sai'",
+    ]
+    static let matchesFills: [MeasuredStatement] = (0..<10).map {
+        Self("INSERT INTO bench.tens (k, g) VALUES ((int) ? + \($0 * partitionCount), ?)")
+    }
+
     private static let select: String = "SELECT v FROM bench.one WHERE k = ?"
     private static let insert: String = "INSERT INTO bench.one (k, v) VALUES (?, 'value')"
     private static let slice: String = "SELECT c, v FROM bench.app WHERE k = ?"
@@ -54,6 +62,7 @@ struct MeasuredStatement: Sendable {
         "select-in-1": Self("SELECT v FROM bench.one WHERE k IN ?", .keyList),
         "select-in-10": Self("SELECT v FROM bench.one WHERE k IN (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
         "select-index": Self("SELECT k FROM bench.found WHERE g = ?"),
+        "matches-10": Self("SELECT k FROM bench.tens WHERE g = ?"),
         "slice": Self(slice), "slice-in-5": Self(slice + " AND c IN (1, 4, 8, 9, 15)"),
         "slice-second-page": Self(slice, .secondPage), "slice-filter": Self(slice + " AND v > 'h' ALLOW FILTERING"),
         "slice-count": Self("SELECT count(*) FROM bench.app WHERE k = ?"),

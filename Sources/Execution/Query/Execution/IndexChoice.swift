@@ -54,7 +54,8 @@ extension IndexChoices {
 
     /// Ties keep the order of the plan.
     fileprivate var sortedByShare: IndexChoices {
-        map { (conjunct: Conjunct<IndexChoice>) -> (conjunct: Conjunct<IndexChoice>, cost: Double) in
+        if count == 1, case .one = self[0] { return self }
+        return map { (conjunct: Conjunct<IndexChoice>) -> (conjunct: Conjunct<IndexChoice>, cost: Double) in
             var sorted: Conjunct<IndexChoice> = conjunct
             if case .any(let alternatives) = conjunct { sorted = .any(alternatives.map(\.sortedByShare)) }
             // Each AND within an OR can cost round trips of its own.

@@ -333,6 +333,7 @@ extension ReadCommand {
     /// Returns one read per matched partition, in order, restricted to the matched rows.
     func rows(at rowKeys: [IndexedRowKey], namesPartitions: Bool) -> [ReadCommand] {
         var commands: [ReadCommand] = []
+        commands.reserveCapacity(rowKeys.count)
         var first = 0
         while first < rowKeys.count {
             let firstMatch: IndexedRowKey = rowKeys[first]

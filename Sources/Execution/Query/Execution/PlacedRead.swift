@@ -59,7 +59,7 @@ extension ReadProxy {
                 message: "SERIAL/LOCAL_SERIAL consistency may only be requested for one partition at a time")
         }
         let parts: [PlacedRead] = try placed(commands, of: table, level)
-        if !level.isSerial, parts.allSatisfy({ $0.plan.isLocalOnly }) { return nil }
+        if !level.isSerial, parts.indices.allSatisfy({ parts[$0].plan.isLocalOnly }) { return nil }
         return parts
     }
 
@@ -79,6 +79,7 @@ extension ReadProxy {
         let view: ClusterView = coordination.view
         let entry: PlacementCache.Entry = try placements.entry(of: table)
         var parts: [PlacedRead] = []
+        parts.reserveCapacity(commands.count)
         for command in commands {
             if case .one(let token, _) = command.partitions {
                 let replicas: ReplicaSet = entry.placement.replicas(of: token)
@@ -91,10 +92,11 @@ extension ReadProxy {
     }
 
     private func checkLiveReplicas(_ parts: [PlacedRead], _ level: Consistency) throws {
-        var seen: Set<ObjectIdentifier> = []
-        for part in parts where seen.insert(ObjectIdentifier(part.plan)).inserted {
-            let alive: UInt64 = part.plan.alive(coordination.view.liveness)
-            guard let shortage = part.plan.readRule(level).shortage(alive: alive) else { continue }
+        for index in parts.indices where index == 0 || parts[index].plan !== parts[index - 1].plan {
+            let plan: ReplicaPlan = parts[index].plan
+            guard let shortage = plan.readRule(level).shortage(alive: coordination.view.alive(of: plan)) else {
+                continue
+            }
             throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
     }

@@ -69,6 +69,13 @@ final class SelectRead: @unchecked Sendable {
         self.consistency = context.consistency
         self.host = host
         self.cancellation = context.cancellation
+        var looksUpRows: Bool =
+            plan.hasPlainRows && !plan.callsUserFunctions && context.trace == nil
+            && context.permit?.hasLowPriority != true
+        #if PLANTS
+        if TestSwitches.skipsHotPath { looksUpRows = false }
+        #endif
+        self.looksUpRows = looksUpRows
         self.wholeDeadline =
             textRead?.deadline
             ?? Deadline(
@@ -265,11 +272,11 @@ final class SelectRead: @unchecked Sendable {
 
     /// Returns whether the partitions from this index on are independent, and so may be read concurrently.
     func canReadAhead(from commandIndex: Int) -> Bool {
-        guard !plan.isAggregate, !plan.sortsRows, readAheadEnd - commandIndex > 1,
-            commandIndex > 0 || !isResuming && !run.isInsidePartition
-        else {
+        guard readAheadEnd - commandIndex > 1, commandIndex > 0 || !isResuming && !run.isInsidePartition else {
             return false
         }
+        // Their rows cannot be evaluated separately, but single rows can be copied.
+        if plan.isAggregate || plan.sortsRows { return looksUpRows && commands[commandIndex].isSingleRow }
         if case .one = commands[commandIndex].partitions { return true }
         return false
     }
@@ -381,6 +388,15 @@ final class SelectRead: @unchecked Sendable {
                 }
                 if loaded == nil || deadline.hasPassed(host.time) { throw timeout }
             }
+        }
+    }
+
+    /// Reports the memory after a partition, and yields now and then, which reading a small one never does.
+    func endCommand(at commandIndex: Int) async throws {
+        try await reserveMemory(for: run)
+        if (commandIndex + 1) % ShardReader.partitionWindow == 0 || run.drainWorkSteps() >= SelectRun.stepsPerYield {
+            await Task.yield()
+            try cancellation?.check()
         }
     }
 

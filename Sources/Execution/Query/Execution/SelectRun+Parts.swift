@@ -25,8 +25,8 @@ extension SelectRun {
     }
 
     /// Appends the rows of a partial run. Returns false, and appends nothing, if they do not fit.
-    func append(_ part: SelectRun, isCut: Bool) throws(CQLError) -> Bool {
-        guard !isCut, limits.hasRoom(for: part.rowCount), rows.count + part.rows.count <= byteLimit
+    func append(_ part: SelectRun) throws(CQLError) -> Bool {
+        guard limits.hasRoom(for: part.rowCount), rows.count + part.rows.count <= byteLimit
         else { return false }
         tombstones.add(part.tombstones)
         rejectedRowCount += part.rejectedRowCount

@@ -241,10 +241,10 @@ package final class SelectRun: @unchecked Sendable {
         if partition.isSkipped { cursor.skipPartition() } else { recordRangeTombstones(of: cursor) }
     }
 
-    private func skipPartition(_ cursor: ReadCursor) {
+    private func skipPartition(_ cursor: ReadCursor?) {
         partition.skip()
         ranges = nil
-        cursor.skipPartition()
+        cursor?.skipPartition()
     }
 
     /// Discards the rows buffered for sorting and their tombstone counts, because they will be read again.
@@ -260,7 +260,7 @@ package final class SelectRun: @unchecked Sendable {
     var canSkipRestOfPartition: Bool { partition.isSuspended && (partition.isSkipped || limits.isPartitionDone) }
 
     /// Processes one row. Returns false if the page is full or the limit is reached.
-    func consumeRow(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, _ cursor: ReadCursor) throws
+    func consumeRow(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, _ cursor: ReadCursor?) throws
         -> Bool
     {
         try position.enterRow(clustering: clustering, row: row, now: now)
@@ -271,6 +271,7 @@ package final class SelectRun: @unchecked Sendable {
             if tombstones.checksEachRow { try tombstoneLimit.check(tombstones.pageCount) }
         }
         guard position.regulars.isLive else {
+            guard let cursor else { return true }
             _ = cursor.skipDeadRows(at: now)
             if tombstones.count > 0 { tombstones.searchedCount += cursor.takeSearchedCount() }
             return true

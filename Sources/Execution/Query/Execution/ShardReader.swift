@@ -20,9 +20,10 @@ final class ShardReader: @unchecked Sendable {
     private let node: NodeContext
     let configuration: ShardConfiguration
     private let identifiers: TimeUUIDSource
+    let singleRows: SingleRowReader
 
     /// The number of partitions read concurrently, across all shards.
-    private static let partitionWindow = 32
+    static let partitionWindow: Int = 32
 
     init(
         index: Int, store: ShardStore, host: Host, node: NodeContext, group: ShardGroup,
@@ -39,6 +40,7 @@ final class ShardReader: @unchecked Sendable {
         self.node = node
         self.configuration = configuration
         self.identifiers = identifiers
+        self.singleRows = SingleRowReader(store)
     }
 
     func bindings(_ values: [TermValue], _ context: RequestContext) -> Bindings {
@@ -276,37 +278,43 @@ final class ShardReader: @unchecked Sendable {
             if group.executors.count > 1, read.canReadAhead(from: next) {
                 let end: Int = min(read.readAheadEnd, next + window(from: next, of: read, plan))
                 context.trace?.add("Reading \(end - next) partitions")
-                if try await readAhead(read, plan, next..<end, context.trace) { return }
+                if try await readAhead(read, next..<end, context.trace) { return }
                 try await read.reserveMemory(for: read.run)
                 next = end
             } else if group.executors.count > 1, read.canAggregateInParts(next) {
-                try await aggregateByShard(read, plan, next, context.trace)
+                try await aggregateByShard(read, read.commands[next], context.trace)
                 next += 1
             } else {
                 let endsInside: Bool = read.endsInside && next == read.commands.count - 1
-                if try await readInOrder(read, read.commands[next], context, endsInside: endsInside) { return }
+                let isSatisfied: Bool
+                if !endsInside, let found = try consumeSingleRow(of: read, at: next) {
+                    isSatisfied = found
+                    if !store.isLastReadDurable { try await waitUntilDurable(read, store.lastReadPosition) }
+                } else {
+                    isSatisfied = try await readInOrder(read, read.commands[next], context, endsInside: endsInside)
+                }
+                try await read.endCommand(at: next)
+                if isSatisfied { return }
                 next += 1
-                // Reading a small partition never yields, and an IN can name very many.
-                if next % ShardReader.partitionWindow == 0 { await Task.yield() }
             }
         }
         read.isComplete = true
     }
 
+    /// Returns whether no more rows are needed, or nil if the command needs a cursor or another shard.
+    private func consumeSingleRow(of read: SelectRead, at commandIndex: Int) throws -> Bool? {
+        guard read.looksUpRows, !read.run.isInsidePartition else { return nil }
+        let command: ReadCommand = read.commands[commandIndex]
+        defer { singleRows.shrink() }
+        return switch try singleRows.find(command, for: read.run.plan) {
+        case .needsCursor: nil
+        case .none: try read.run.consume(nil, of: command)
+        case .row(let row): try read.run.consume(row, of: command)
+        }
+    }
+
     /// Estimates the size of a table in the whole ring.
     func density(of plan: SelectPlan) -> TableDensity? { store.table(plan.table.definition.id).map(TableDensity.init) }
-
-    /// Returns how many partitions to read at once. Single rows that the page needs come in enough to be worth a visit
-    /// to each shard.
-    private func window(from first: Int, of read: SelectRead, _ plan: SelectPlan) -> Int {
-        guard read.run.rowCount > 0, plan.table.clustering.isEmpty || read.commands[first].isSingleRow else {
-            return ShardReader.partitionWindow
-        }
-        let fitting: Int = SelectRun.partByteCount / (1 + read.run.rows.count / read.run.rowCount)
-        return max(
-            ShardReader.partitionWindow,
-            min(ShardReader.partitionWindow * group.slices.count, read.run.missingRowCount, fitting))
-    }
 
     /// Reads the given commands instead of the statement's own, for each group of rows that an index has found.
     ///
@@ -320,7 +328,7 @@ final class ShardReader: @unchecked Sendable {
     }
 
     /// Reads a command from its shards in order. Returns true if no more rows are needed.
-    private func readInOrder(
+    func readInOrder(
         _ read: SelectRead, _ command: ReadCommand, _ context: RequestContext?,
         endsInside: Bool = false
     ) async throws -> Bool {
@@ -357,101 +365,11 @@ final class ShardReader: @unchecked Sendable {
         return false
     }
 
-    /// Reads partitions on all shards concurrently and appends their rows in order. Returns true if no more rows are
-    /// needed. A partition that does not fit in the page is read again, up to the end of the page.
-    private func readAhead(_ read: SelectRead, _ plan: SelectPlan, _ window: Range<Int>, _ trace: RequestTrace?)
-        async throws -> Bool
-    {
-        var byShard: [[Int]] = Array(repeating: [], count: group.executors.count)
-        for commandIndex in window {
-            byShard[group.slices.shard(of: read.commands[commandIndex].partitions.start.token)].append(commandIndex)
-        }
-        var parts: [PartitionPart] = []
-        for shardResults in try await group.run(
-            byShard, from: index,
-            { executor, commandIndexes in
-                try await executor.reader.readParts(read, plan, commandIndexes, trace)
-            })
-        {
-            parts += shardResults
-        }
-        parts.sort { $0.commandIndex < $1.commandIndex }
-        for part in parts {
-            // Tombstones after the last needed row must not count.
-            let mayOvercount: Bool = part.run.tombstoneCount > 0 && part.run.rowCount >= read.run.missingRowCount
-            if try read.run.append(part.run, isCut: part.isCut || mayOvercount) {
-                if read.run.isPageFull || read.run.isDone { return true }
-            } else if try await readInOrder(read, read.commands[part.commandIndex], nil) {
-                return true
-            }
-        }
-        return false
-    }
-
-    /// Aggregates a range on all its shards concurrently.
-    private func aggregateByShard(_ read: SelectRead, _ plan: SelectPlan, _ commandIndex: Int, _ trace: RequestTrace?)
-        async throws
-    {
-        let shards: [Int] = group.slices.shards(in: read.commands[commandIndex].partitions.tokens)
-        trace?.add("Aggregating on \(shards.count) shards at once")
-        let shardResults: [[PartitionPart]] = try await group.run(
-            group.executors.indices.map { shards.contains($0) ? [commandIndex] : [] }, from: index
-        ) { executor, commandIndexes in
-            try await executor.reader.readParts(read, plan, commandIndexes, trace)
-        }
-        // Columns outside the aggregates show the first row of the range.
-        for part in shardResults.joined().sorted(by: {
-            $0.run.group?.firstToken ?? .maximum < $1.run.group?.firstToken ?? .maximum
-        }) {
-            try read.run.mergeAggregates(part.run)
-        }
-    }
-
-    /// The partial result of one partition or one shard.
-    private struct PartitionPart: Sendable {
-        let commandIndex: Int
-        let run: SelectRun
-        /// Whether the partition has more rows than the page can use.
-        let isCut: Bool
-    }
-
-    private func readParts(
-        _ read: SelectRead, _ plan: SelectPlan, _ commandIndexes: [Int], _ trace: RequestTrace?
-    ) async throws -> [PartitionPart] {
-        guard let table = store.table(plan.table.definition.id) else {
-            throw CQLError.invalid(message: "table \(plan.table.name) does not exist")
-        }
-        trace?.addSSTables(commandIndexes.map { read.commands[$0] }, of: table)
-        var parts: [PartitionPart] = []
-        for commandIndex in commandIndexes {
-            let run: SelectRun = read.run.makePart()
-            let cursor: ReadCursor = table.cursor(
-                read.commands[commandIndex].paged(rowCount: run.rowCountToFetch), selecting: run.selection(in: table))
-            let isCut: Bool
-            do {
-                isCut = try await read.drive(run, cursor, on: loop) || run.isDone || run.isFull
-            } catch {
-                if plan.isAggregate { throw error }
-                // The cause may be beyond the end of the page. If not, the sequential read fails too.
-                let unread: ArraySlice<Int> = commandIndexes.dropFirst(parts.count)
-                return parts + unread.map { PartitionPart(commandIndex: $0, run: read.run.makePart(), isCut: true) }
-            }
-            try await waitUntilDurable(read, cursor.lastPosition)
-            // A truncated part is read again, so drop its rows, which may be very large.
-            parts.append(
-                PartitionPart(commandIndex: commandIndex, run: isCut ? read.run.makePart() : run, isCut: isCut))
-        }
-        return parts
-    }
-
     /// Reads this shard's part of a command. Returns true if the page is full.
     func fill(
         _ run: SelectRun, of read: SelectRead, _ command: ReadCommand, _ trace: RequestTrace?, endsInside: Bool = false
     ) async throws -> Bool {
-        let plan: SelectPlan = run.plan
-        guard let table = store.table(plan.table.definition.id) else {
-            throw CQLError.invalid(message: "table \(plan.table.name) does not exist")
-        }
+        let table: TableStore = try table(of: run.plan)
         trace?.addSSTables([command], of: table)
         let cursor: ReadCursor = table.cursor(
             command.paged(rowCount: run.rowCountToFetch), selecting: run.selection(in: table))
@@ -461,7 +379,14 @@ final class ShardReader: @unchecked Sendable {
         return isFull
     }
 
-    private func waitUntilDurable(_ read: SelectRead, _ position: LogPosition) async throws {
+    func table(of plan: SelectPlan) throws(CQLError) -> TableStore {
+        guard let table = store.table(plan.table.definition.id) else {
+            throw .invalid(message: "table \(plan.table.name) does not exist")
+        }
+        return table
+    }
+
+    func waitUntilDurable(_ read: SelectRead, _ position: LogPosition) async throws {
         do {
             try await read.waitUntilDurable(position, in: coordination.replica)
         } catch is StorageError {

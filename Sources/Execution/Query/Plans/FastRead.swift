@@ -34,16 +34,9 @@ final class FastRead: Sendable {
             || selectors.contains(where: \.mayUseMarkers)
         self.limit = plan.limit.map { computed.source(of: $0) }
         (self.plan, self.keys, self.computed, self.evaluatesValues) = (plan, keys, computed, evaluatesValues)
-        // With static columns, a row may exist through them alone. Single-row digests omit keys as they were written
-        // and the liveness cells of a view, and would treat the old cells of a dropped and re-added column as live.
         self.isOneRow =
             keys.isOneSlice && keys.clustering.count == table.clustering.count && plan.limit == nil
-            && table.statics.isEmpty
-            && plan.returnsEveryRow && !evaluatesValues
-            && table.regulars.allSatisfy { $0.droppedAt == .min } && !table.views.isView
-            && selectors.flatMap(\.columns).allSatisfy {
-                !$0.isMultiCell && $0.type != .counter && !($0.kind == .clustering && $0.form.hasDecimals)
-            }
+            && plan.returnsEveryRow && !evaluatesValues && plan.hasPlainRows
     }
 
     /// Whether binding literals to its markers gives the same result as parsing them in place.

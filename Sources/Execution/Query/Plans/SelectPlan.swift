@@ -148,6 +148,10 @@ package final class SelectPlan: Sendable {
     let returnsEveryRow: Bool
     /// Whether every live row is aggregated, and that needs only cells as they are stored.
     let aggregatesStoredRows: Bool
+    /// Whether a row can be read without a cursor. With static columns, a row may exist through them alone. Single-row
+    /// reads and digests omit keys as they were written and the liveness cells of a view, and would treat the old cells
+    /// of a dropped and re-added column as live.
+    let hasPlainRows: Bool
     /// The variant of this plan with column masks applied, or nil if it returns no masked column.
     let masked: SelectPlan?
     /// The masked columns that it restricts.
@@ -221,10 +225,14 @@ package final class SelectPlan: Sendable {
         self.masked = masked
         // A ranking reveals about as much as a restriction, and a score reveals term frequencies in the unmasked text.
         let ranked: [CompiledColumn] = (order.indexes + textCalls.scores.map(\.index)).map(\.column)
-        let cells: SelectedCells? = SelectedCells(
-            outputs.map(\.selector) + aggregates.compactMap(\.argument),
-            and: restrictions.filters.map(\.column) + ranked,
-            of: table)
+        let selectors: [CompiledSelector] = outputs.map(\.selector) + aggregates.compactMap(\.argument)
+        let compared: [CompiledColumn] = restrictions.filters.map(\.column) + ranked
+        let cells: SelectedCells? = SelectedCells(selectors, and: compared, of: table)
+        self.hasPlainRows =
+            table.statics.isEmpty && table.regulars.allSatisfy { $0.droppedAt == .min } && !table.views.isView
+            && (selectors.flatMap(\.columns) + compared).allSatisfy {
+                !$0.isMultiCell && $0.type != .counter && !($0.kind == .clustering && $0.form.hasDecimals)
+            }
         (self.cells, self.skipsElements, self.bindsElements) = (
             cells, cells?.skipsElements == true, cells?.usesMarkers == true
         )

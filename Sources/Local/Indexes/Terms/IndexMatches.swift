@@ -49,7 +49,12 @@ struct IndexMatches: EntryCollector {
     private mutating func trim() {
         trimCount = limit + limit / 2
         if wantsNumbers { return RowSet.normalize(&numbers, &endNumber, limit: limit) }
-        rowKeys.sort { ByteOrder.precedes($0, $1) }
+        // The entries of one term in one source are already in order.
+        let isAscending: Bool = rowKeys.indices.dropFirst().allSatisfy {
+            ByteOrder.precedes(rowKeys[$0 - 1], rowKeys[$0])
+        }
+        if isAscending, rowKeys.count <= limit { return }
+        if !isAscending { rowKeys.sort { ByteOrder.precedes($0, $1) } }
         var kept: [[UInt8]] = []
         for rowKey in rowKeys where kept.last != rowKey {
             if kept.count == limit {
@@ -65,6 +70,7 @@ struct IndexMatches: EntryCollector {
         if wantsNumbers { return .rows(RowSet(exchange(&numbers, with: []), end: endNumber, limit: limit)) }
         trim()
         var found: [IndexedRowKey] = []
+        found.reserveCapacity(rowKeys.count)
         for rowKey in rowKeys { found.append(try IndexedRowKey(rowKey.span.bytes)) }
         return .places(found, isComplete: end == nil)
     }
