@@ -41,5 +41,6 @@ END {
     limit_ratio("select-timeout", "select", 1.2)
     limit_ratio("insert-timeout", "insert", 1.2)
     limit_ratio("select-in-1", "select", 2)
+    limit_ratio("matches-10", "select-in-10", 2.5)
     exit failed
 }

@@ -48,7 +48,7 @@ counted() {
             scan) units=$((units * 5000)) budget=250 ;;
             count | filter) units=$((units * 8192)) budget=250 ;;
             batch) name="batch of ten, a row" units=$((units * 10)) budget=- ;;
-            select* | slice* | threads* | insert* | update-* | delete-* | *logged-* | transaction) name=$kind$place budget=- ;;
+            select* | matches* | slice* | threads* | insert* | update-* | delete-* | *logged-* | transaction) name=$kind$place budget=- ;;
             collections | payload-read) name="$kind, $burst at once" budget=- ;;
             delete) name="$kind, $sync, $burst at once" budget=5000 ;;
             text-*) name="$kind, $burst at once" budget=20000 ;;

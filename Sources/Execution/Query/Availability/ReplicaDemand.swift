@@ -65,7 +65,7 @@ struct ReplicaDemand {
     }
 
     private static func check(_ table: CompiledTable, _ restrictions: Restrictions) throws(CQLError) {
-        if table.isComputed || SystemKeyspaceNames.isLocal(table.keyspace) {
+        if table.isComputed || table.isNodeLocal {
             throw unknownReplicasError("its table is not replicated")
         }
         if restrictions.hasVolatilePartitions {

@@ -96,6 +96,8 @@ public final class CompiledTable: Sendable {
     let keepsWrittenKeys: Bool
     /// Whether the table is virtual, so that its rows are computed on each read.
     package let isComputed: Bool
+    /// Whether it is a system table that is not replicated.
+    let isNodeLocal: Bool
     package let replicas: ReplicaCounts
     /// The replication map of its keyspace.
     package let replication: [String: String]
@@ -147,6 +149,7 @@ public final class CompiledTable: Sendable {
         let hasExactKeys: Bool = views.isView && clustering.contains { $0.type == .varint || !$0.type.parts.isEmpty }
         self.keepsWrittenKeys = hasDecimalKeys || hasDecimalPaths || hasExactKeys
         self.isComputed = isComputed
+        self.isNodeLocal = SystemKeyspaceNames.isLocal(definition.keyspace)
         self.replicas = replicas
         self.views = views
         self.hasChangeImages = hasChangeImages

@@ -14,6 +14,16 @@ struct IndexChoice: Sendable {
     var matchesNothing: Bool { lookup.clauses?.contains(where: \.isEmpty) ?? lookup.terms.isEmpty }
 }
 
+extension IndexChoice {
+    /// Returns nil if there are too many terms for a replica request, which counts them in 16 bits.
+    fileprivate init?(_ use: IndexUse, _ bindings: borrowing Bindings) throws(CQLError) {
+        let terms: [IndexTerms] = try use.terms(bindings)
+        let lookup = IndexLookup(index: use.index.target.id, terms: terms, clauses: try use.clauses(bindings))
+        guard terms.count <= Int(UInt16.max) else { return nil }
+        self.init(index: use.index, lookup: lookup)
+    }
+}
+
 /// The indexed restrictions of a statement, most selective first according to the coordinator's shard.
 typealias IndexChoices = [Conjunct<IndexChoice>]
 
@@ -54,8 +64,7 @@ extension IndexChoices {
 
     /// Ties keep the order of the plan.
     fileprivate var sortedByShare: IndexChoices {
-        if count == 1, case .one = self[0] { return self }
-        return map { (conjunct: Conjunct<IndexChoice>) -> (conjunct: Conjunct<IndexChoice>, cost: Double) in
+        map { (conjunct: Conjunct<IndexChoice>) -> (conjunct: Conjunct<IndexChoice>, cost: Double) in
             var sorted: Conjunct<IndexChoice> = conjunct
             if case .any(let alternatives) = conjunct { sorted = .any(alternatives.map(\.sortedByShare)) }
             // Each AND within an OR can cost round trips of its own.
@@ -98,15 +107,15 @@ extension ShardReader {
     func indexChoices(_ plan: SelectPlan, _ bindings: Bindings, _ partitions: PartitionRange, countLimit: Int? = nil)
         async throws -> IndexChoices
     {
+        if plan.indexes.count == 1, !plan.isRanked, countLimit == nil, let use = plan.indexes[0].leaf {
+            return try IndexChoice(use, bindings).map { [.one($0)] } ?? []
+        }
         var choices: [IndexChoice] = []
         let shape: [Conjunct<Int>] = try plan.indexes.filter { $0.leaf != nil || combinesIndexes }.compactMap {
             conjunct in
             try conjunct.relaxed { (use: IndexUse) -> Int? in
-                let lookup: IndexLookup = IndexLookup(
-                    index: use.index.target.id, terms: try use.terms(bindings), clauses: try use.clauses(bindings))
-                // A replica request stores its term count in 16 bits.
-                guard lookup.terms.count <= Int(UInt16.max) else { return nil }
-                choices.append(IndexChoice(index: use.index, lookup: lookup))
+                guard let choice = try IndexChoice(use, bindings) else { return nil }
+                choices.append(choice)
                 return choices.count - 1
             }
         }

@@ -25,8 +25,7 @@ final class IndexedRead: @unchecked Sendable {
     /// The restrictions whose matches are listed, and those that replicas intersect them with.
     private let drivers: [IndexChoice]
     private let others: IndexChoices
-    private let bypass: IndexBypass
-    private let matchesNothing: Bool
+    private let choices: IndexChoices
     /// The number of matches that have been read.
     private var matchCount: Int = 0
     private let namesPartitions: Bool
@@ -45,15 +44,18 @@ final class IndexedRead: @unchecked Sendable {
         self.read = read
         self.plan = plan
         self.context = context
-        self.bypass = IndexBypass(reader: reader, read: read, choices: choices, context: context)
-        (drivers, matchesNothing) = (choices[0].drivers, choices.matchesNothing)
+        self.choices = choices
+        drivers = choices[0].drivers
         others =
-            reader.combinesIndexes ? Array(choices.dropFirst(drivers.count == choices[0].leaves.count ? 1 : 0)) : []
+            reader.combinesIndexes && (choices.count > 1 || choices[0].leaf == nil)
+            ? Array(choices.dropFirst(drivers.count == choices[0].leaves.count ? 1 : 0)) : []
         namesPartitions = drivers.contains { $0.index.target.namesPartitions }
     }
 
+    private var bypass: IndexBypass { IndexBypass(reader: reader, read: read, choices: choices, context: context) }
+
     func run() async throws {
-        if matchesNothing {
+        if choices.matchesNothing {
             read.isComplete = true
             return
         }
@@ -160,10 +162,12 @@ final class IndexedRead: @unchecked Sendable {
     }
 
     private func searchIndex(_ search: IndexCommand, in part: PlacedRead?) async throws -> IndexResponse {
-        let work: @Sendable () async throws -> IndexResponse = { [self] in
-            try await reader.proxy.searchIndex(search, part?.plan, plan.table, read, context)
+        guard let part, !part.separate.isEmpty else {
+            return try await reader.proxy.searchIndex(search, part?.plan, plan.table, read, context)
         }
-        guard let part, !part.separate.isEmpty else { return try await work() }
+        let work: @Sendable () async throws -> IndexResponse = { [self] in
+            try await reader.proxy.searchIndex(search, part.plan, plan.table, read, context)
+        }
         do { return try await reader.proxy.attempt(joined: part, context.consistency, read.deadline, work) } catch {
             hasJoinedSearchFailed = true
             throw error
@@ -193,7 +197,7 @@ final class IndexedRead: @unchecked Sendable {
         var search: IndexCommand = IndexCommand(
             index: 0, terms: [], partitions: partitions, after: after, placeLimit: placeLimit
         ).searching(drivers[0].lookup)
-        search.combination.alternatives = drivers.dropFirst().map(\.lookup)
+        if drivers.count > 1 { search.combination.alternatives = drivers.dropFirst().map(\.lookup) }
         if namesPartitions, drivers.count > 1 { search.combination.goal = .partitions }
         if others.isEmpty { return search }
         let (ratio, shardCount): (Int, Int) = (CandidateRounds.entriesPerRow, reader.group.slices.count)

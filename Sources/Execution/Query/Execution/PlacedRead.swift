@@ -53,10 +53,14 @@ extension ReadProxy {
         _ commands: [ReadCommand], _ plan: SelectPlan, _ level: Consistency
     ) throws -> [PlacedRead]? {
         let table: CompiledTable = plan.table
-        if SystemKeyspaceNames.isLocal(table.keyspace) || level == .nodeLocal { return nil }
+        if table.isNodeLocal || level == .nodeLocal { return nil }
         if level.isSerial, commands.count > 1, table.transactionalMode != .full {
             throw CQLError.invalid(
                 message: "SERIAL/LOCAL_SERIAL consistency may only be requested for one partition at a time")
+        }
+        if !level.isSerial, !commands.isEmpty, let set = try placements.entry(of: table).soleReplica {
+            try checkLiveReplicas(of: coordination.view.plan(for: set, table.replicas), level)
+            return nil
         }
         let parts: [PlacedRead] = try placed(commands, of: table, level)
         if !level.isSerial, parts.indices.allSatisfy({ parts[$0].plan.isLocalOnly }) { return nil }
@@ -70,7 +74,9 @@ extension ReadProxy {
         _ commands: [ReadCommand], of table: CompiledTable, _ level: Consistency
     ) throws -> [PlacedRead] {
         let parts: [PlacedRead] = try placed(commands, of: table)
-        try checkLiveReplicas(parts, level)
+        for index in parts.indices where index == 0 || parts[index].plan !== parts[index - 1].plan {
+            try checkLiveReplicas(of: parts[index].plan, level)
+        }
         return parts
     }
 
@@ -91,13 +97,8 @@ extension ReadProxy {
         return parts
     }
 
-    private func checkLiveReplicas(_ parts: [PlacedRead], _ level: Consistency) throws {
-        for index in parts.indices where index == 0 || parts[index].plan !== parts[index - 1].plan {
-            let plan: ReplicaPlan = parts[index].plan
-            guard let shortage = plan.readRule(level).shortage(alive: coordination.view.alive(of: plan)) else {
-                continue
-            }
-            throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)
-        }
+    private func checkLiveReplicas(of plan: ReplicaPlan, _ level: Consistency) throws {
+        guard let shortage = plan.readRule(level).shortage(alive: coordination.view.alive(of: plan)) else { return }
+        throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)
     }
 }

@@ -14,6 +14,9 @@ final class PlacementCache {
         let local: NodeID
         lazy var scanned: [PlacedRange] = PlacementCache.merged(placement.scanRanges)
         lazy var owned = TokenRanges(placement.ranges(of: local))
+        lazy var soleReplica: ReplicaSet? =
+            placement.scanRanges.allSatisfy { $0.replicas.count == 1 && $0.replicas.node(at: 0) == local }
+            ? scanned.first?.replicas : nil
 
         init(_ placement: Placement, local: NodeID) { (self.placement, self.local) = (placement, local) }
     }
@@ -33,6 +36,8 @@ final class PlacementCache {
         var scanRanges: [PlacedRange] { ranges.scanned }
         /// The tokens that this node replicates.
         var localTokens: TokenRanges { ranges.owned }
+        /// Set if this node is the only replica of every range, also among the pending ones.
+        var soleReplica: ReplicaSet? { ranges.soleReplica }
 
         /// Returns a plan that reads from a subset of a settled replica set.
         func plan(of positions: UInt64, in whole: ReplicaPlan, _ view: ClusterView) -> ReplicaPlan {

@@ -136,11 +136,14 @@ final class ReadProxy: @unchecked Sendable {
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext
     ) async throws -> IndexResponse {
-        let plans: [ReplicaPlan] = replicas.map { [$0] } ?? []
-        guard
-            let search = try await unitingReplicas(
-                search, plans, context, { try await searchIndex($0, replicas, table, read, context) })
-        else { return .tooMany }
+        var search: IndexCommand = search
+        if let replicas, search.combination.filter != nil {
+            guard
+                let united = try await unitingReplicas(
+                    search, [replicas], context, { try await searchIndex($0, replicas, table, read, context) })
+            else { return .tooMany }
+            search = united
+        }
         return try await read.admit(search) { try await send($0, replicas, table, read, context) } ?? .tooMany
     }
 
@@ -156,7 +159,7 @@ final class ReadProxy: @unchecked Sendable {
     ) async throws -> IndexResponse {
         try read.cancellation?.check()
         let remainingMilliseconds: UInt32 = read.deadline.remainingMilliseconds(host.time)
-        let timeout: CQLError = .readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false)
+        var timeout: CQLError { .readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false) }
         guard remainingMilliseconds > 0 else { throw timeout }
         do {
             let response: IndexResponse = try await coordination.reads.searchIndex(

@@ -276,7 +276,7 @@ final class SelectRead: @unchecked Sendable {
             return false
         }
         // Their rows cannot be evaluated separately, but single rows can be copied.
-        if plan.isAggregate || plan.sortsRows { return looksUpRows && commands[commandIndex].isSingleRow }
+        if plan.isAggregate || plan.sortsRows { return singleRow(at: commandIndex) != nil }
         if case .one = commands[commandIndex].partitions { return true }
         return false
     }
@@ -391,13 +391,14 @@ final class SelectRead: @unchecked Sendable {
         }
     }
 
-    /// Reports the memory after a partition, and yields now and then, which reading a small one never does.
-    func endCommand(at commandIndex: Int) async throws {
+    /// Reports the memory between two partitions, and yields now and then, which reading a small one never does.
+    ///
+    /// - Parameter stepCount: the cost of the rows that were evaluated without a cursor.
+    func pause(before commandIndex: Int, stepCount: Int) async throws {
         try await reserveMemory(for: run)
-        if (commandIndex + 1) % ShardReader.partitionWindow == 0 || run.drainWorkSteps() >= SelectRun.stepsPerYield {
-            await Task.yield()
-            try cancellation?.check()
-        }
+        guard commandIndex % ShardReader.partitionWindow == 0 || stepCount >= SelectRun.stepsPerYield else { return }
+        await Task.yield()
+        try cancellation?.check()
     }
 
     private func recordEnd(of cursor: ReadCursor, _ run: SelectRun, _ rowCount: Int, _ tombstoneCount: Int) {

@@ -335,13 +335,20 @@ package final class SelectRun: @unchecked Sendable {
     func matchesFilters() throws -> Bool {
         try plan.restrictions.filters.withUnsafeBufferPointer { all in
             var words: AnalyzedFilter.RowWords = []
-            for index in all.indices where try !all[index].isAlternative && !matches(all[index], at: index, &words) {
-                return false
+            for index in all.indices where !all[index].isAlternative {
+                guard try compare(at: index) ?? matches(all[index], at: index, &words) else { return false }
             }
             return try plan.restrictions.disjunctions.allSatisfy {
-                try $0.holds { try matches(all[$0], at: $0, &words) }
+                try $0.holds { try compare(at: $0) ?? matches(all[$0], at: $0, &words) }
             }
         }
+    }
+
+    /// Returns nil unless the filter is a comparison of short values.
+    private func compare(at index: Int) throws(CQLError) -> Bool? {
+        guard let isMatch = filters.comparison(at: index)?.matches(position.regulars) else { return nil }
+        try bindings.meter.add(2 * WorkMeter.shortByteCount)
+        return isMatch
     }
 
     /// Copying a filter would cost more than checking it.
@@ -349,11 +356,6 @@ package final class SelectRun: @unchecked Sendable {
     private func matches(_ filter: borrowing Filter, at index: Int, _ words: inout AnalyzedFilter.RowWords) throws
         -> Bool
     {
-        if let comparison = filters.comparison(at: index) {
-            guard position.regulars.values[filter.column.slot].hasValue else { return false }
-            try bindings.meter.add(2 * WorkMeter.shortByteCount)
-            if let isMatch = comparison.matches(position.regulars.bytes(filter.column.slot)) { return isMatch }
-        }
         guard let value = try position.array(filter.column, bindings.meter) else { return false }
         if let analyzed = filters.analyzed(at: index) {
             analysisStepCount &+= value.count >> 7

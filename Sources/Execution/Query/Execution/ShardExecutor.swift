@@ -122,18 +122,32 @@ public final class ShardExecutor: @unchecked Sendable {
         }
         let warnings: [String] = hasGuardrails ? try admit(statement, values, context) : []
         context.consistency = statement.table?.level(for: context.consistency, coordination.view) ?? context.consistency
-        switch statement.plan {
-        case .access(let statement): return try await DefinitionRun(self, context).changeAccess(statement, in: keyspace)
-        case .select(let plan):
+        if case .select(let plan) = statement.plan {
             plan.applyMode(to: &context)
             return try await reader.select(plan, values, context, text: statement.text).prepending(warnings)
+        }
+        if case .modification(let plan) = statement.plan {
+            return try await modify([(plan, values)], kind: nil, context)
+        }
+        return try await executeOther(statement, values, context, in: keyspace, warnings)
+    }
+
+    /// It is a function of its own because its frame takes many kilobytes, which every request would hold.
+    @inline(never)
+    private func executeOther(
+        _ statement: PreparedStatement, _ values: [TermValue], _ requested: RequestContext, in keyspace: String?,
+        _ warnings: [String]
+    ) async throws -> QueryResult {
+        var context: RequestContext = requested
+        switch statement.plan {
+        case .select, .modification: preconditionFailure("execute runs these statements itself")
+        case .access(let statement): return try await DefinitionRun(self, context).changeAccess(statement, in: keyspace)
         case .changes(let plan):
             return try await ChangesRun(plan: plan, executor: self, context: context).run(bindings(values, context))
         case .explain(let explained):
             explained.plan.applyMode(to: &context)
             return try await SelectExplainer(reader: reader, makeTrace: makeTrace).explain(explained, values, context)
                 .prepending(warnings)
-        case .modification(let plan): return try await modify([(plan, values)], kind: nil, context)
         case .batch(let batch): return try await modify(batch, values, context)
         case .transaction(let plan):
             return try await TransactionRun.run(plan, statement.text, values, context, on: self).prepending(warnings)

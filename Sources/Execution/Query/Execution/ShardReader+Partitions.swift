@@ -10,8 +10,9 @@ import Storage
 extension ShardReader {
     /// What a shard has made of one partition.
     private enum PartitionPart: Sendable {
-        /// A copy of its one row, or nil if there is none.
-        case row([UInt8]?)
+        /// A copy of its one row.
+        case row([UInt8], RowAddress)
+        case absent
         case evaluated(SelectRun)
         /// It has to be read in order, for example because it has more rows than the page can use.
         case unread
@@ -48,10 +49,10 @@ extension ShardReader {
         let run: SelectRun = read.run
         for (commandIndex, part) in zip(window, parts) {
             switch part {
-            case .row(let row):
-                let isSatisfied: Bool =
-                    try row?.withUnsafeBytes { try run.consume($0, of: read.commands[commandIndex]) } ?? false
-                try await read.endCommand(at: commandIndex)
+            case .absent: continue
+            case .row(let row, let address):
+                let isSatisfied: Bool = try row.withUnsafeBytes { try run.consume($0, at: address) }
+                try await read.pause(before: commandIndex + 1, stepCount: run.drainWorkSteps())
                 if isSatisfied { return true }
                 continue
             // Tombstones after the last needed row must not count.
@@ -78,28 +79,33 @@ extension ShardReader {
         defer { singleRows.shrink() }
         do {
             for commandIndex in commandIndexes {
-                switch read.looksUpRows ? try singleRows.find(read.commands[commandIndex], for: plan) : .needsCursor {
-                case .none: parts.append(.row(nil))
-                case .row(let row) where row.count <= ShardReader.copiedRowByteCount: parts.append(.row([UInt8](row)))
-                case .row, .needsCursor:
-                    let run: SelectRun? = plan.isAggregate || plan.sortsRows ? nil : read.run.makePart()
-                    // A truncated part is read again, so drop its rows, which may be very large.
-                    if let run, try await !fill(run, of: read, read.commands[commandIndex], nil), !run.isDone,
-                        !run.isFull
-                    {
-                        parts.append(.evaluated(run))
-                    } else {
-                        parts.append(.unread)
-                    }
+                if let part = try copyRow(of: read, at: commandIndex) {
+                    parts.append(part)
+                    position = max(position, store.lastReadPosition)
                     continue
                 }
-                position = max(position, store.lastReadPosition)
+                let run: SelectRun? = plan.isAggregate || plan.sortsRows ? nil : read.run.makePart()
+                // A truncated part is read again, so drop its rows, which may be very large.
+                if let run, try await !fill(run, of: read, read.commands[commandIndex], nil), !run.isDone, !run.isFull {
+                    parts.append(.evaluated(run))
+                } else {
+                    parts.append(.unread)
+                }
             }
         } catch {
             // The cause may be beyond the end of the page. If not, the sequential read fails too.
         }
         try await waitUntilDurable(read, position)
         return parts
+    }
+
+    private func copyRow(of read: SelectRead, at commandIndex: Int) throws(StorageError) -> PartitionPart? {
+        guard let address = read.singleRow(at: commandIndex) else { return nil }
+        return switch try singleRows.find(address, for: read.run.plan) {
+        case .none: .absent
+        case .row(let row) where row.count <= ShardReader.copiedRowByteCount: .row([UInt8](row), address)
+        case .row, .needsCursor: nil
+        }
     }
 
     /// Aggregates a range on all its shards concurrently.

@@ -135,7 +135,7 @@ final class ShardReader: @unchecked Sendable {
         }
         if context.consistency.isSerial, isAcrossPartitions,
             !read.isOneTransaction || !plan.restrictions.namesPartitions || rows.pagingState != nil,
-            !plan.table.isComputed, !SystemKeyspaceNames.isLocal(plan.table.keyspace)
+            !plan.table.isComputed, !plan.table.isNodeLocal
         {
             notes.append(SerialRead.warning(for: plan))
         }
@@ -284,33 +284,19 @@ final class ShardReader: @unchecked Sendable {
             } else if group.executors.count > 1, read.canAggregateInParts(next) {
                 try await aggregateByShard(read, read.commands[next], context.trace)
                 next += 1
+            } else if case let step = try singleRows.consume(read, from: next), step.end > next {
+                if !store.isDurable(step.position) { try await waitUntilDurable(read, step.position) }
+                if step.isSatisfied { return try await read.reserveMemory(for: read.run) }
+                next = step.end
+                try await read.pause(before: next, stepCount: step.stepCount)
             } else {
                 let endsInside: Bool = read.endsInside && next == read.commands.count - 1
-                let isSatisfied: Bool
-                if !endsInside, let found = try consumeSingleRow(of: read, at: next) {
-                    isSatisfied = found
-                    if !store.isLastReadDurable { try await waitUntilDurable(read, store.lastReadPosition) }
-                } else {
-                    isSatisfied = try await readInOrder(read, read.commands[next], context, endsInside: endsInside)
-                }
-                try await read.endCommand(at: next)
-                if isSatisfied { return }
+                if try await readInOrder(read, read.commands[next], context, endsInside: endsInside) { return }
                 next += 1
+                try await read.pause(before: next, stepCount: 0)
             }
         }
         read.isComplete = true
-    }
-
-    /// Returns whether no more rows are needed, or nil if the command needs a cursor or another shard.
-    private func consumeSingleRow(of read: SelectRead, at commandIndex: Int) throws -> Bool? {
-        guard read.looksUpRows, !read.run.isInsidePartition else { return nil }
-        let command: ReadCommand = read.commands[commandIndex]
-        defer { singleRows.shrink() }
-        return switch try singleRows.find(command, for: read.run.plan) {
-        case .needsCursor: nil
-        case .none: try read.run.consume(nil, of: command)
-        case .row(let row): try read.run.consume(row, of: command)
-        }
     }
 
     /// Estimates the size of a table in the whole ring.

@@ -9,7 +9,7 @@ import Primitives
 extension ShardWriter {
     /// Truncates a table and then its materialized views on all nodes. Every node must be up.
     func truncate(_ table: CompiledTable, _ context: RequestContext) async throws -> QueryResult {
-        if SystemKeyspaceNames.isLocal(table.keyspace) {
+        if table.isNodeLocal {
             throw CQLError.unauthorized(message: "\(table.keyspace) keyspace is not user-modifiable.")
         }
         let coordinator: TruncationCoordinator = group.coordination.truncation

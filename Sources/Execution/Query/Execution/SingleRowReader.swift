@@ -2,10 +2,28 @@ import DataModel
 import Primitives
 import Storage
 
+/// The one row that a command reads.
+struct RowAddress {
+    let token: Token
+    let key: [UInt8]
+    let clustering: [UInt8]
+}
+
 /// Looks up the single rows that an index or an IN names, as the hot path does. A cursor costs several times as much.
 ///
 /// Confined to its shard's event loop.
 final class SingleRowReader {
+    /// How far a call has got.
+    struct Step {
+        /// The index of the first command that remains.
+        var end: Int
+        var isSatisfied: Bool = false
+        /// The cost in cursor steps.
+        var stepCount: Int = 0
+        /// The commit log must be awaited up to here.
+        var position: LogPosition = .start
+    }
+
     private let store: ShardStore
     private var scratch: ByteWriter = ByteWriter(capacity: 256)
 
@@ -15,34 +33,66 @@ final class SingleRowReader {
 
     /// Returns the row, which is valid until the next lookup or suspension. The commit log must then be awaited up to
     /// `ShardStore.lastReadPosition`.
-    func find(_ command: borrowing ReadCommand, for plan: SelectPlan) throws(StorageError) -> SingleRowResult {
-        guard case .one(let token, let key) = command.partitions, command.isSingleRow,
-            store.slices.shard(of: token) == store.index, let table = store.table(plan.table.definition.id),
+    func find(_ row: RowAddress, for plan: SelectPlan) throws(StorageError) -> SingleRowResult {
+        guard store.slices.shard(of: row.token) == store.index, let table = store.table(plan.table.definition.id),
             !table.hasLargeRows
         else { return .needsCursor }
-        let clustering: [UInt8] = command.slices[0].start
+        let (key, clustering): ([UInt8], [UInt8]) = (row.key, row.clustering)
         let result: SingleRowResult = try table.readRow(
-            token: token, key: key.span.bytes, clustering: clustering.span.bytes, columns: plan.fetchedColumnIDs,
+            token: row.token, key: key.span.bytes, clustering: clustering.span.bytes, columns: plan.fetchedColumnIDs,
             scratch: &scratch)
         // Only a cursor counts range tombstones.
         return store.lastShadow.isNone || clustering.isEmpty ? result : .needsCursor
+    }
+
+    /// Consumes rows until a command needs a cursor or another shard, or until the read must pause.
+    func consume(_ read: SelectRead, from first: Int) throws -> Step {
+        let run: SelectRun = read.run
+        var step: Step = Step(end: first)
+        let byteLimit: Int = run.rows.count + run.sortBuffer.byteCount + (64 << 10)
+        defer { shrink() }
+        while step.end < read.readAheadEnd, !run.isInsidePartition, let address = read.singleRow(at: step.end) {
+            switch try find(address, for: run.plan) {
+            case .needsCursor: return step
+            case .none: step.isSatisfied = try run.consume(nil, at: address)
+            case .row(let row): step.isSatisfied = try run.consume(row, at: address)
+            }
+            (step.end, step.position) = (step.end + 1, max(step.position, store.lastReadPosition))
+            step.stepCount += run.drainWorkSteps()
+            guard !step.isSatisfied, step.end % ShardReader.partitionWindow != 0,
+                step.stepCount < SelectRun.stepsPerYield, run.rows.count + run.sortBuffer.byteCount < byteLimit
+            else { break }
+        }
+        return step
     }
 
     /// Releases the memory that a large row has needed.
     func shrink() { scratch.removeAll(keepingAtMost: 16 << 10) }
 }
 
+extension SelectRead {
+    /// Returns nil if a command needs a cursor.
+    func singleRow(at commandIndex: Int) -> RowAddress? {
+        // `ReadCommand.isSingleRow` would copy the command, which costs half as much as the lookup.
+        guard looksUpRows, case .one(let token, let key) = commands[commandIndex].partitions,
+            case let slices = commands[commandIndex].slices, slices.count == 1, slices[0].isSingleRow,
+            commands[commandIndex].firstPartitionSlices == nil
+        else { return nil }
+        return RowAddress(token: token, key: key, clustering: slices[0].start)
+    }
+}
+
 extension SelectRun {
-    /// Consumes the result of a single-row command, as `drive` consumes its cursor. Returns true if no more rows are needed.
-    func consume(_ row: UnsafeRawBufferPointer?, of command: borrowing ReadCommand) throws -> Bool {
+    /// Consumes a row that has been looked up, as `drive` consumes a cursor. Returns true if no more rows are needed.
+    func consume(_ row: UnsafeRawBufferPointer?, at address: RowAddress) throws -> Bool {
         beginCommand()
         try leavePartition()
-        guard let row, case .one(_, let key) = command.partitions else { return isDone }
+        guard let row else { return isDone }
         if isFull || isDone { return true }
-        try key.withUnsafeBytes {
+        try address.key.withUnsafeBytes {
             try enterPartition(key: $0, staticRow: UnsafeRawBufferPointer(start: nil, count: 0))
         }
-        guard try command.slices[0].start.withUnsafeBytes({ try consumeRow($0, row, nil) }) else { return true }
+        guard try address.clustering.withUnsafeBytes({ try consumeRow($0, row, nil) }) else { return true }
         try leavePartition()
         return isDone
     }

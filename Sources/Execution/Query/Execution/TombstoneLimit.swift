@@ -12,7 +12,7 @@ package struct TombstoneLimit: Sendable {
     private let address: InetAddress
 
     package init(_ table: CompiledTable, _ context: RequestContext, _ node: NodeContext) {
-        let isCounted: Bool = !SystemKeyspaceNames.isLocal(table.keyspace) && !table.isComputed
+        let isCounted: Bool = !table.isNodeLocal && !table.isComputed
         self.init(
             count: isCounted ? node.limits.tombstoneFailureCount : nil, consistency: context.consistency,
             address: node.local.broadcast.address)

@@ -12,6 +12,7 @@ extension Restrictions {
     package func slices(
         _ table: CompiledTable, _ bindings: borrowing Bindings, limitsLength: Bool = false
     ) throws(CQLError) -> [ClusteringSlice] {
+        if table.clustering.isEmpty { return [.row([])] }
         let (prefixes, position): ([ClusteringPrefix], Int) = try self.prefixes(table, bindings)
         if limitsLength { for prefix in prefixes { try Restrictions.checkKeyLength(prefix.valueByteCount) } }
         if limitsLength, position > 0, prefixes.contains(where: { $0.valueByteCount == 0 }) {

@@ -3,7 +3,8 @@ import DataModel
 import Primitives
 
 /// A filter that compares a regular column with a short value. That value is evaluated once, and no row is copied.
-struct ComparisonFilter: Sendable {
+final class ComparisonFilter: Sendable {
+    private let slot: Int
     private let comparison: ComparisonOperator
     private let form: ByteComparableEncoding
     private let operand: [UInt8]
@@ -20,12 +21,17 @@ struct ComparisonFilter: Sendable {
         guard let operand = try? filter.required(expression, bindings), operand.count <= WorkMeter.shortByteCount else {
             return nil
         }
-        (self.comparison, self.form, self.operand) = (comparison, filter.column.form, operand)
+        self.slot = filter.column.slot
+        self.form = filter.column.form
+        self.comparison = comparison
+        self.operand = operand
     }
 
     /// Returns nil for a long value, whose comparison `Filter.matches` must meter.
-    func matches(_ value: UnsafeRawBufferPointer) -> Bool? {
+    func matches(_ row: RowSlots) -> Bool? {
+        guard row.values[slot].hasValue else { return false }
+        let value: UnsafeRawBufferPointer = row.bytes(slot)
         guard value.count <= WorkMeter.shortByteCount else { return nil }
-        return Filter.holds(comparison, form.order(value.bytes, operand.span.bytes))
+        return Filter.holds(comparison, operand.withUnsafeBytes { form.order(value.bytes, $0.bytes) })
     }
 }

@@ -3,8 +3,12 @@ struct MembershipFilter: Sendable {
     private let values: ValueSet
     private let isNegated: Bool
 
-    /// Returns nil for other conditions, and for invalid values, which `Filter.matches` reports.
-    init?(_ filter: Filter, _ bindings: Bindings) {
+    /// One entry for each filter. It is nil for other conditions, and for invalid values, which `Filter.matches` reports.
+    static func all(of filters: [Filter], _ bindings: Bindings) -> [MembershipFilter?] {
+        filters.map { MembershipFilter($0, bindings) }
+    }
+
+    private init?(_ filter: Filter, _ bindings: Bindings) {
         let membership: Membership
         switch filter.check {
         case .isIn(let given): (membership, isNegated) = (given, false)

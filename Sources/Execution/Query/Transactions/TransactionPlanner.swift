@@ -263,7 +263,7 @@ struct TransactionPlanner {
         let name: String = "\(table.keyspace).\(table.name)"
         if table.isCounter { throw .invalid(message: "A transaction cannot use the counter table \(name)") }
         if table.views.isView { throw .invalid(message: "A transaction cannot use the materialized view \(name)") }
-        if table.isComputed || SystemKeyspaceNames.isLocal(table.keyspace) {
+        if table.isComputed || table.isNodeLocal {
             throw .invalid(message: "A transaction cannot use \(name), which is not replicated")
         }
     }

@@ -18,6 +18,7 @@ struct IndexMatches: EntryCollector {
             max(1, command.placeLimit), command.combination.rows, command.combination.goal == .numbers
         )
         trimCount = limit
+        if !wantsNumbers { rowKeys.reserveCapacity(16) }
     }
 
     @inline(__always)

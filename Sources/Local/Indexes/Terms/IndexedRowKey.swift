@@ -31,7 +31,7 @@ public struct IndexedRowKey: Hashable, Sendable {
         }
         token = Token(ordinal: try reader.readUInt64())
         key = try reader.readArray(Int(try reader.readUInt16()))
-        clustering = try reader.readArray(reader.remaining)
+        clustering = reader.isAtEnd ? [] : try reader.readArray(reader.remaining)
     }
 
     package var bytes: [UInt8] {

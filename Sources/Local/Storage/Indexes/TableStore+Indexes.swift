@@ -34,7 +34,8 @@ extension TableStore: IndexedTable {
     /// Returns a snapshot of an index's entries, with cursors over the rows that are not indexed yet. It omits
     /// the files of SSTables that have no live data at `nowSeconds`.
     package func indexView(_ index: TableIndex, _ read: ReadCommand, at nowSeconds: Int64 = .min) -> IndexView {
-        IndexView(
+        let memtables: [Memtable] = self.memtables
+        return IndexView(
             runs: memtables.flatMap { $0.index(index.id)?.runs ?? [] },
             vectors: memtables.compactMap { $0.index(index.id)?.vectors },
             texts: memtables.compactMap { $0.index(index.id)?.texts },

@@ -44,6 +44,7 @@ struct RequestTask {
             default: session.dispatcher.unstartedTaskCount -= 1
             }
             session.dispatcher.wake()
+            if request.permit != nil { await TaskFrames.reserve() }
             let answer: Session.Answer = await RequestRun(session, header, queued.body, isSampled: queued.isSampled)
                 .answer(
                     request, beginningBy: deadline)

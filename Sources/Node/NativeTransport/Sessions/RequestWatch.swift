@@ -36,8 +36,9 @@ struct RequestWatch {
     func begin(_ batch: SplitWrite, _ request: FastRequest) {
         session.watched.begin(
             WatchedRequests.Entry(
-                tag: request.tag, statement: nil, batch: batch, startNanoseconds: session.clockNanoseconds,
-                deadlineNanoseconds: request.deadlineNanoseconds, audit: nil))
+                tag: request.tag, statement: nil, startNanoseconds: session.clockNanoseconds,
+                deadlineNanoseconds: request.deadlineNanoseconds, audit: nil,
+                batch: (batch.writeType, UInt8(clamping: session.executor.splitter.requiredCount(of: batch)))))
         endStart()
     }
 
@@ -129,7 +130,8 @@ struct RequestWatch {
             let tag = RequestTag(bits: entry.tag)
             let failure: CQLError =
                 entry.statement?.timeoutError(at: tag.consistency)
-                ?? entry.batch.map(session.executor.splitter.timeoutError(of:)) ?? tag.timeout
+                ?? .writeTimeout(
+                    entry.batch.type, tag.consistency, received: 0, required: Int(entry.batch.requiredCount))
             session.watched.abandon(entry.tag)
             // Otherwise abandoned requests would keep later ones in the queue beyond their own timeouts.
             session.inFlight.deferredCount += 1

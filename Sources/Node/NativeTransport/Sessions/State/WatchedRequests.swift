@@ -1,3 +1,4 @@
+import CQL
 import Environment
 import NodeRuntime
 import Query
@@ -10,10 +11,11 @@ struct WatchedRequests {
         let tag: UInt64
         /// Nil for a batch.
         let statement: FastStatement?
-        var batch: SplitWrite?
         let startNanoseconds: UInt64
         let deadlineNanoseconds: UInt64
         let audit: AuditTemplate?
+        /// For the error of a batch. A reference to the batch would make every entry costlier to copy.
+        var batch: (type: WriteType, requiredCount: UInt8) = (.simple, 1)
         /// Whether the client has got a timeout, and may have reused the stream ID.
         var isAbandoned: Bool = false
     }
