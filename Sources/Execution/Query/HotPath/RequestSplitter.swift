@@ -28,13 +28,11 @@ package final class SplitWrite: Sendable {
 
     fileprivate var kind: WriteKind { WriteKind(unfinishedPartitionCount: batch.workItems.count, isLogged: isLogged) }
 
-    package var writeType: WriteType { kind.writeType }
-
     /// The timeout of a BATCH message, or `.max` for the configured one.
     package var timeoutNanoseconds: UInt64 { batch.timeoutNanoseconds }
 
     /// The error for a part that does not become durable in time.
-    package var timeout: CQLError { .writeTimeout(writeType, level, received: 0, required: 1) }
+    package var timeout: CQLError { .writeTimeout(kind.writeType, level, received: 0, required: 1) }
 }
 
 /// Splits batches, and statements with a list of partitions, into one request for each partition.
@@ -178,10 +176,12 @@ package struct RequestSplitter {
         return SplitWrite(batch, level, isLogged: isLogged, memory: memory)
     }
 
-    /// Returns how many replicas of its first partition must acknowledge a write.
-    package func requiredCount(of write: SplitWrite) -> Int {
+    /// The error for a write whose deadline has passed while it waited for this node.
+    package func timeoutError(of write: SplitWrite) -> CQLError {
         let (table, token): (CompiledTable, Token) = (write.batch.workItems[0].table, write.batch.workItems[0].token)
-        return (try? executor.placements.replicaPlan(of: table, token))?.writeRule(write.level).needed ?? 1
+        guard let plan = try? executor.placements.replicaPlan(of: table, token) else { return write.timeout }
+        return .writeTimeout(
+            write.kind.writeType, write.level, received: 0, required: plan.writeRule(write.level).needed)
     }
 
     package func shard(ofPart part: Int, of write: SplitWrite) -> Int {

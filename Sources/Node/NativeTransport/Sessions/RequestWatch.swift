@@ -37,8 +37,8 @@ struct RequestWatch {
         session.watched.begin(
             WatchedRequests.Entry(
                 tag: request.tag, statement: nil, startNanoseconds: session.clockNanoseconds,
-                deadlineNanoseconds: request.deadlineNanoseconds, audit: nil,
-                batch: (batch.writeType, UInt8(clamping: session.executor.splitter.requiredCount(of: batch)))))
+                deadlineNanoseconds: request.deadlineNanoseconds, audit: nil))
+        session.watched.batches[request.tag] = batch
         endStart()
     }
 
@@ -130,8 +130,7 @@ struct RequestWatch {
             let tag = RequestTag(bits: entry.tag)
             let failure: CQLError =
                 entry.statement?.timeoutError(at: tag.consistency)
-                ?? .writeTimeout(
-                    entry.batch.type, tag.consistency, received: 0, required: Int(entry.batch.requiredCount))
+                ?? session.watched.batches[entry.tag].map(session.executor.splitter.timeoutError(of:)) ?? tag.timeout
             session.watched.abandon(entry.tag)
             // Otherwise abandoned requests would keep later ones in the queue beyond their own timeouts.
             session.inFlight.deferredCount += 1

@@ -1,4 +1,3 @@
-import CQL
 import Environment
 import NodeRuntime
 import Query
@@ -14,8 +13,6 @@ struct WatchedRequests {
         let startNanoseconds: UInt64
         let deadlineNanoseconds: UInt64
         let audit: AuditTemplate?
-        /// For the error of a batch. A reference to the batch would make every entry costlier to copy.
-        var batch: (type: WriteType, requiredCount: UInt8) = (.simple, 1)
         /// Whether the client has got a timeout, and may have reused the stream ID.
         var isAbandoned: Bool = false
     }
@@ -23,6 +20,8 @@ struct WatchedRequests {
     /// The request that is being started.
     private var current: Entry?
     private(set) var pending: [UInt64: Entry] = [:]
+    /// The batches among them. A further field would make every entry costlier to copy.
+    var batches: [UInt64: SplitWrite] = [:]
     /// Stored, so that other requests do not touch the dictionary.
     private(set) var isEmpty: Bool = true
     /// Fires at `dueNanoseconds`, to abandon the requests whose deadlines have passed.
@@ -41,9 +40,15 @@ struct WatchedRequests {
     }
 
     mutating func remove(_ tag: UInt64) -> Entry? {
-        let entry: Entry? = current?.tag == tag ? current.take() : pending.removeValue(forKey: tag)
+        let entry: Entry? = current?.tag == tag ? current.take() : removePending(tag)
         isEmpty = current == nil && pending.isEmpty
         return entry
+    }
+
+    @inline(never)
+    private mutating func removePending(_ tag: UInt64) -> Entry? {
+        if !batches.isEmpty { batches[tag] = nil }
+        return pending.removeValue(forKey: tag)
     }
 
     mutating func abandon(_ tag: UInt64) { pending[tag]?.isAbandoned = true }
