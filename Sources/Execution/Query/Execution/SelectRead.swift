@@ -399,6 +399,7 @@ final class SelectRead: @unchecked Sendable {
         guard commandIndex % ShardReader.partitionWindow == 0 || stepCount >= SelectRun.stepsPerYield else { return }
         await Task.yield()
         try cancellation?.check()
+        if commandIndex < commands.count, deadline.hasPassed(host.time) { throw timeout }
     }
 
     private func recordEnd(of cursor: ReadCursor, _ run: SelectRun, _ rowCount: Int, _ tombstoneCount: Int) {

@@ -41,19 +41,23 @@ extension ShardReader {
             byShard[group.slices.shard(of: read.commands[commandIndex].partitions.start.token)].append(commandIndex)
         }
         var parts: [PartitionPart] = Array(repeating: .unread, count: window.count)
+        // A wide window expects small rows, so it may hold no more than the usual one.
+        let meanByteLimit: Int = SelectRun.partByteCount * ShardReader.partitionWindow / window.count
         for (commandIndexes, found) in try await group.run(
-            byShard, from: index, { ($1, try await $0.reader.readParts(read, $1, trace)) })
+            byShard, from: index,
+            { ($1, try await $0.reader.readParts(read, $1, byteLimit: $1.count * meanByteLimit, trace)) })
         {
             for (commandIndex, part) in zip(commandIndexes, found) { parts[commandIndex - window.lowerBound] = part }
         }
         let run: SelectRun = read.run
         for (commandIndex, part) in zip(window, parts) {
             switch part {
-            case .absent: continue
+            case .absent:
+                try await read.pause(before: commandIndex + 1, stepCount: 0)
+                continue
             case .row(let row, let address):
-                let isSatisfied: Bool = try row.withUnsafeBytes { try run.consume($0, at: address) }
-                try await read.pause(before: commandIndex + 1, stepCount: run.drainWorkSteps())
-                if isSatisfied { return true }
+                if try row.withUnsafeBytes({ try run.consume($0, at: address) }) { return true }
+                try await read.pause(before: commandIndex + 1, stepCount: run.drainRowSteps())
                 continue
             // Tombstones after the last needed row must not count.
             case .evaluated(let part) where part.tombstoneCount == 0 || part.rowCount < run.missingRowCount:
@@ -68,17 +72,19 @@ extension ShardReader {
     }
 
     /// Reads this shard's partitions of a window. Those after the returned parts are unread.
-    private func readParts(_ read: SelectRead, _ commandIndexes: [Int], _ trace: RequestTrace?) async throws
+    private func readParts(_ read: SelectRead, _ commandIndexes: [Int], byteLimit: Int, _ trace: RequestTrace?)
+        async throws
         -> [PartitionPart]
     {
         let plan: SelectPlan = read.run.plan
         trace?.addSSTables(commandIndexes.map { read.commands[$0] }, of: try table(of: plan))
         var parts: [PartitionPart] = []
         parts.reserveCapacity(commandIndexes.count)
-        var position: LogPosition = .start
+        var (position, byteCount): (LogPosition, Int) = (.start, 0)
         defer { singleRows.shrink() }
         do {
             for commandIndex in commandIndexes {
+                guard byteCount < byteLimit else { break }
                 if let part = try copyRow(of: read, at: commandIndex) {
                     parts.append(part)
                     position = max(position, store.lastReadPosition)
@@ -88,6 +94,7 @@ extension ShardReader {
                 // A truncated part is read again, so drop its rows, which may be very large.
                 if let run, try await !fill(run, of: read, read.commands[commandIndex], nil), !run.isDone, !run.isFull {
                     parts.append(.evaluated(run))
+                    byteCount += run.rows.count
                 } else {
                     parts.append(.unread)
                 }

@@ -58,7 +58,7 @@ final class SingleRowReader {
             case .row(let row): step.isSatisfied = try run.consume(row, at: address)
             }
             (step.end, step.position) = (step.end + 1, max(step.position, store.lastReadPosition))
-            step.stepCount += run.drainWorkSteps()
+            step.stepCount += run.drainRowSteps()
             guard !step.isSatisfied, step.end % ShardReader.partitionWindow != 0,
                 step.stepCount < SelectRun.stepsPerYield, run.rows.count + run.sortBuffer.byteCount < byteLimit
             else { break }
@@ -83,6 +83,9 @@ extension SelectRead {
 }
 
 extension SelectRun {
+    /// Returns the steps that functions and text analysis have taken since the last call.
+    func drainRowSteps() -> Int { drainWorkSteps() + exchange(&analysisStepCount, with: 0) }
+
     /// Consumes a row that has been looked up, as `drive` consumes a cursor. Returns true if no more rows are needed.
     func consume(_ row: UnsafeRawBufferPointer?, at address: RowAddress) throws -> Bool {
         beginCommand()

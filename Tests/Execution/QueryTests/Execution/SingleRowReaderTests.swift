@@ -33,6 +33,29 @@ import Testing
             + "\(pick("", " LIMIT \(1 + random.below(40))")) ALLOW FILTERING"
     }
 
+    @Test(arguments: [1, 3], [0, 1_000]) func lookupsEndAtTheDeadline(shardCount: Int, firstKey: Int) throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 1, shards: shardCount, replication: ClusterUnderTest.simple(1), formats: .newest,
+            "CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
+        func keys(from first: Int) -> String { (first..<(first + 200)).map(String.init).joined(separator: ", ") }
+        try cluster.run("UPDATE t SET v = 1 WHERE k IN (\(keys(from: 0)))", .one)
+        let select = "SELECT v FROM t WHERE k IN (\(keys(from: firstKey)))"
+        #expect(try cluster.rows(select, .one).count == (firstKey == 0 ? 200 : 0))
+        #expect(cluster.refusal(select + " USING TIMEOUT 0ms", .one)?.code == 0x1200)
+    }
+
+    @Test func largeRowsAfterSmallOnesAreAllReturned() throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 1, shards: 4, replication: ClusterUnderTest.simple(1), formats: .newest,
+            "CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
+        func keys(_ range: Range<Int>) -> String { range.map(String.init).joined(separator: ", ") }
+        try cluster.run("UPDATE t SET v = 'v' WHERE k IN (\(keys(0..<32)))", .one)
+        let value = String(repeating: "v", count: 300_000)
+        for key in 32..<160 { try cluster.run("UPDATE t SET v = '\(value)' WHERE k = \(key)", .one) }
+        let rows = try cluster.rows("SELECT k, v FROM t WHERE k IN (\(keys(0..<160)))", .one)
+        #expect(rows.map { $0.prefix { $0 != " " } } == (0..<160).map { Substring("\($0)") })
+    }
+
     @Test(arguments: [1, 3], seeds(4, long: 40)) func resultsAreThoseOfCursors(shardCount: Int, seed: UInt64) throws {
         let cluster = try ClusterUnderTest(
             nodes: 1, shards: shardCount, seed: seed, replication: ClusterUnderTest.simple(1), formats: .newest)
