@@ -161,20 +161,21 @@ public final class CompiledTable: Sendable {
         self.readPolicy = ReadPolicy(
             speculation: SpeculativeRetry(definition.options.speculativeRetry),
             repairs: definition.options.readRepair.uppercased() != "NONE")
-        func slots(_ columns: [CompiledColumn]) -> [Int] {
-            var slots: [Int] = Array(repeating: -1, count: Int(definition.nextColumnID))
-            for column in columns where slots.indices.contains(Int(column.definition.id)) {
-                slots[Int(column.definition.id)] = column.slot
-            }
-            return slots
-        }
-        self.regularSlots = slots(regulars)
-        self.staticSlots = slots(statics)
+        self.regularSlots = CompiledTable.slots(of: regulars, in: definition)
+        self.staticSlots = CompiledTable.slots(of: statics, in: definition)
         let byName: [String: CompiledColumn] = Dictionary(columns.map { ($0.name, $0) }) { _, last in last }
         self.byName = byName
         self.indexes = definition.indexes.compactMap { columnIndex in
             byName[columnIndex.column.name].map { CompiledIndex(columnIndex, $0, of: definition) }
         }
+    }
+
+    private static func slots(of columns: [CompiledColumn], in definition: TableDefinition) -> [Int] {
+        var slots: [Int] = Array(repeating: -1, count: Int(definition.nextColumnID))
+        for column in columns where slots.indices.contains(Int(column.definition.id)) {
+            slots[Int(column.definition.id)] = column.slot
+        }
+        return slots
     }
 
     /// The result metadata that has only the `[applied]` column. It is encoded on first use.
