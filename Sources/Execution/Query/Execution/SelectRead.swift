@@ -19,7 +19,7 @@ final class SelectRead: @unchecked Sendable {
     /// Whether a scan may read the local replica without pages and digests, if its level needs no other replica.
     var mayScanLocalReplica = false
     var scansLocalReplica = false
-    /// The placement when it began. Nil for a scan that `ReplicaPageRead` has read, which checks each page.
+    /// The last placement known to include its local rows. Nil for a scan that `ReplicaPageRead` has read, which checks each page.
     var uncheckedPlacement: Placement?
     /// Whether its partitions are read as one transaction, and nothing else has been read.
     var isOneTransaction: Bool = false

@@ -148,10 +148,13 @@ final class ShardReader: @unchecked Sendable {
     /// planned with an outdated placement, but the local shards have no such check.
     private func checkPlacement(of read: SelectRead) throws(RangesHandedOver) {
         guard let previous = read.uncheckedPlacement,
-            let current = try? proxy.placements.entry(of: read.run.plan.table), current.placement !== previous,
-            !current.localTokens.contains(TokenRanges(previous.ranges(of: coordination.view.local)))
+            let current = try? proxy.placements.entry(of: read.run.plan.table), current.placement !== previous
         else { return }
-        throw RangesHandedOver()
+        guard current.localTokens.contains(TokenRanges(previous.ranges(of: coordination.view.local))) else {
+            throw RangesHandedOver()
+        }
+        // The comparison walks the ring, so it is made once for each change.
+        read.uncheckedPlacement = current.placement
     }
 
     private func execute(
