@@ -23,6 +23,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
     private var replaced: [Int] = []
     /// Replicas that were queried and have neither responded nor failed.
     private(set) var awaited: UInt64 = 0
+    var rows: MatchCollector?
     var sendRequest: (Int) -> Void = { _ in }
 
     init(_ rule: ConsistencyRequirement, _ plan: ReplicaPlan, spare: [Int], isInOrder: Bool) {
@@ -56,7 +57,7 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         do throws(DecodingError) {
-            receive(Int(truncatingIfNeeded: tag), try IndexSearchRequest.readResponse(body))
+            receive(Int(truncatingIfNeeded: tag), try SearchAnswer(decoding: body))
         } catch {
             fail(Int(truncatingIfNeeded: tag), .unknown)
         }
@@ -74,8 +75,10 @@ final class IndexResponseCollector: Awaited<PageOutcome>, ReplyReceiver, @unchec
         }
     }
 
-    func receive(_ position: Int, _ response: IndexResponse) {
+    func receive(_ position: Int, _ answer: SearchAnswer) {
         guard end == nil else { return }
+        let response: IndexResponse = answer.response
+        rows?.add(answer, from: plan.set.node(at: position))
         awaited &= ~(1 << UInt64(position))
         if response == .notReady {
             unready.append(position)

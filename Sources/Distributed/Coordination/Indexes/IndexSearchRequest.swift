@@ -5,8 +5,9 @@ package import Storage
 /// An index search request to a replica, and the encoding of its response:
 ///
 ///     request  := table UUID · index u64 · row limit u32 · entry limit u32 · flags u8 (1 one partition, 2 after a row,
-///                 4 nearest, 8 text, 16 combination, 32 time) · partitions, as in a read · [after: bytes]
-///                 · [vector: bytes] · u16 count · terms * · [text] · [combination] · [seconds i64] · [shares u16]
+///                 4 nearest, 8 text, 16 combination, 32 time, 64 rows) · partitions, as in a read · [after: bytes]
+///                 · [vector: bytes] · u16 count · terms * · [text] · [combination] · [seconds i64] · [rows]
+///                 · [shares u16]
 ///     terms    := 0 · term | flags u8 (1 range, 2 end, 4 pattern, 8 `IndexPattern.isEnd`) · start · [end] · [pattern]
 ///     response := 0, too many | 0 · 1, index not ready | 1 or 2, complete · u32 count · row key * · [horizon f32]
 ///                 | 3 · ranked | 4 · statistics | 5 · u32 count · (sort key · row key) * | 6 · row set
@@ -14,6 +15,7 @@ package import Storage
 package struct IndexSearchRequest: Sendable, Hashable {
     package var table: UUID
     package var command: IndexCommand
+    var rows: MatchRead?
 
     package init(table: UUID, command: IndexCommand) {
         self.table = table
@@ -31,6 +33,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         if command.text != nil { flags |= 8 }
         if command.combination != IndexCombination() { flags |= 16 }
         if command.nowSeconds != .min { flags |= 32 }
+        if rows != nil { flags |= 64 }
         writer.write(flags)
         PageRequest.write(command.partitions, to: &writer)
         if let after = command.after { IndexSearchRequest.write(after.bytes, to: &writer) }
@@ -40,6 +43,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         if let text = command.text { IndexSearchRequest.write(text, to: &writer) }
         if flags & 16 != 0 { IndexSearchRequest.write(command.combination, to: &writer) }
         if flags & 32 != 0 { writer.write(command.nowSeconds) }
+        if let rows { rows.write(to: &writer) }
         if command.shares < ServiceLevel.fullShares { writer.write(UInt16(clamping: command.shares)) }
     }
 
@@ -50,7 +54,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let placeLimit = Int(try reader.readUInt32())
         let entryLimit = Int(try reader.readUInt32())
         let flags = try reader.readUInt8()
-        guard flags & ~63 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
+        guard flags & ~127 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
         let partitions = try PageRequest.readPartitions(&reader, isSinglePartition: flags & 1 != 0)
         var after: IndexedRowKey?
         if flags & 2 != 0 {
@@ -64,6 +68,7 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let combination: IndexCombination =
             flags & 16 == 0 ? IndexCombination() : try IndexSearchRequest.readCombination(&reader)
         let nowSeconds: Int64 = flags & 32 == 0 ? .min : try reader.readInt64()
+        if flags & 64 != 0 { self.rows = try MatchRead(from: &reader) }
         let shares: Int = reader.isAtEnd ? ServiceLevel.fullShares : Int(try reader.readUInt16())
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a search") }
         self.command = IndexCommand(

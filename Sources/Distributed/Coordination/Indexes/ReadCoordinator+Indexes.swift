@@ -6,17 +6,18 @@ package import Storage
 /// Index searches.
 ///
 /// The coordinator queries as many replicas as the consistency level requires and takes the union of their matches: at
-/// least one of them has each update that met its level. The matching rows are then read normally at that level, so a
-/// stale entry on one replica only costs an extra read.
+/// least one of them has each update that met its level. The matching rows are read at that level too, so a stale entry
+/// on one replica only costs an extra read.
 extension ReadCoordinator {
     /// When a search or a read of joined ranges is late. They are far slower than what the latency estimate measures.
     static var lateNanoseconds: Int64 { 300_000_000 }
 
     /// - Parameter plan: nil to search only the local data.
+    /// - Parameter rows: receives the rows that the replicas read of their matches.
     /// - Throws: `CoordinationFailure`; `PlacementMoved` if the replicas and this node both know of a newer placement.
     package func searchIndex(
         _ request: IndexSearchRequest, _ plan: ReplicaPlan?, _ level: Consistency, timeoutMilliseconds: UInt32,
-        trace: RequestTrace? = nil
+        rows: MatchCollector? = nil, trace: RequestTrace? = nil
     ) async throws -> IndexResponse {
         guard let plan else { return try await node.searchIndex(request) }
         let rule: ConsistencyRequirement = plan.readRule(level)
@@ -29,7 +30,10 @@ extension ReadCoordinator {
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
         let collector = IndexResponseCollector(
             rule, plan, spare: order.filter { !chosen.contains($0) }, isInOrder: request.command.isInOrder)
+        collector.rows = rows
+        rows?.begin(asking: chosen.map(plan.set.node(at:)), of: [plan])
         collector.sendRequest = { [unowned self, unowned collector] position in
+            let request: IndexSearchRequest = rows?.request(request, for: plan.set.node(at: position)) ?? request
             self.sendSearch(position, request, plan, collector, timeoutMilliseconds, trace)
         }
         for position in chosen { collector.query(position) }
@@ -78,7 +82,7 @@ extension ReadCoordinator {
             let node: NodeReplica = self.node
             host.background.run("search an index", on: loop) {
                 do {
-                    collector.receive(position, try await node.searchIndex(request))
+                    collector.receive(position, try await node.answer(request, trace, within: timeoutMilliseconds))
                 } catch {
                     collector.fail(position, ReplicaError.reason(error))
                 }

@@ -13,7 +13,7 @@ extension ReadCoordinator {
     ///   caller can then search the ranges one by one.
     package func searchEachNode(
         _ whole: IndexSearchRequest, _ plans: [ReplicaPlan], _ level: Consistency, timeoutMilliseconds: UInt32,
-        trace: RequestTrace? = nil
+        rows: MatchCollector? = nil, trace: RequestTrace? = nil
     ) async -> IndexResponse? {
         guard let first = plans.first, let nodes = fewestNodes(for: plans, level) else { return nil }
         let placement: UInt64 = first.placement
@@ -22,8 +22,10 @@ extension ReadCoordinator {
         if shared.command.combination.goal == .numbers { shared.command.placeLimit /= max(1, nodes.count / 3) }
         let request: IndexSearchRequest = shared
         let collector = NodeResponseCollector(plans, level, view)
+        collector.rows = rows
+        rows?.begin(asking: nodes.filter { $0 == view.local } + nodes.filter { $0 != view.local }, of: plans)
         collector.send = { [unowned self, unowned collector] in
-            search($0, request, collector, placement, timeoutMilliseconds, trace)
+            search($0, rows?.request(request, for: $0) ?? request, collector, placement, timeoutMilliseconds, trace)
         }
         collector.query(nodes)
         let read = LongRead(view, host.time)
@@ -54,7 +56,7 @@ extension ReadCoordinator {
             let node: NodeReplica = self.node
             host.background.run("search an index", on: loop) {
                 do {
-                    collector.add(try await node.searchIndex(request), from: id)
+                    collector.add(try await node.answer(request, trace, within: timeoutMilliseconds), from: id)
                 } catch { collector.fail(id) }
             }
             return
@@ -128,6 +130,7 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
     private var answered: Set<NodeID> = []
     private var failedNodes: Set<NodeID> = []
     private var responses: [IndexResponse] = []
+    var rows: MatchCollector?
     var send: (NodeID) -> Void = { _ in }
 
     init(_ plans: [ReplicaPlan], _ level: Consistency, _ view: ClusterView) {
@@ -162,7 +165,7 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         do throws(DecodingError) {
-            add(try IndexSearchRequest.readResponse(body), from: node)
+            add(try SearchAnswer(decoding: body), from: node)
         } catch { fail(node) }
     }
 
@@ -173,8 +176,10 @@ private final class NodeResponseCollector: Awaited<Bool>, ReplyReceiver, @unchec
         }
     }
 
-    func add(_ response: IndexResponse, from node: NodeID) {
+    func add(_ answer: SearchAnswer, from node: NodeID) {
         guard end == nil else { return }
+        let response: IndexResponse = answer.response
+        rows?.add(answer, from: node)
         guard response != .tooMany, response != .notReady else {
             return fail(node, isReplaceable: response == .notReady)
         }

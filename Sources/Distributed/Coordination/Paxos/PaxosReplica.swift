@@ -102,7 +102,9 @@ package final class PaxosReplica: @unchecked Sendable {
                 throw .storage(error)
             }
         }
-        try await shard.fill(writer, request)
+        do {
+            try await shard.read(request.command, of: request.table, into: writer)
+        } catch { throw ReplicaError(reading: error) }
         guard !writer.hasTooManyTombstones else { throw .tooManyTombstones }
         return writer.page()
     }

@@ -1,3 +1,4 @@
+import Environment
 import Primitives
 
 /// What a coordinator needs of a page, so that the replica can leave out the rest (docs/decisions/reads.md).
@@ -16,6 +17,9 @@ package struct Pushdown: Sendable, Hashable {
         if columns == nil, statement.isEmpty { return nil }
         (self.columns, self.statement) = (columns, statement)
     }
+
+    /// Rewriting a row up to this size costs more than it saves, especially if the statement is going to remove it.
+    var unprojectedByteLimit: Int { columns == nil ? .max : internalLimit(statement.isEmpty ? 48 : 256, small: 20) }
 
     /// Reads to the end of the message.
     init(from reader: inout ByteReader) throws(DecodingError) {

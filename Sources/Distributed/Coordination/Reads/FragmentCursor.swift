@@ -20,14 +20,16 @@ package final class FragmentCursor: SourceCursor {
         var body: UnsafeRawBufferPointer
     }
 
-    private let memory: UnsafeMutableRawBufferPointer
+    private var memory: UnsafeMutableRawBufferPointer
+    private var end: Int
     private let limit: ReadMark?
-    private let isReversed: Bool
+    private var isReversed: Bool
     private let clipsRanges: Bool
     private var offset = 0
     private var rows: [RowSlice] = []
     private var nextRowIndex = 0
     private var isStarted = false
+    private var checksRows: Bool = true
 
     /// - Parameter limit: data after this mark is hidden, because the other replicas' pages do not cover it.
     /// - Parameter clipsRanges: whether that includes range tombstones.
@@ -40,10 +42,23 @@ package final class FragmentCursor: SourceCursor {
         self.isReversed = isReversed
     }
 
-    private let end: Int
-
     deinit {
         memory.deallocate()
+    }
+
+    /// Starts on the fragments of another page, and keeps its buffers.
+    ///
+    /// - Parameter isLocal: whether this node has written the page, so that its rows are known to be in order.
+    package func restart(_ fragments: [UInt8], isReversed: Bool, isLocal: Bool) {
+        checksRows = !isLocal
+        if fragments.count > memory.count {
+            memory.deallocate()
+            memory = UnsafeMutableRawBufferPointer.allocate(byteCount: fragments.count, alignment: 8)
+        }
+        fragments.withUnsafeBytes { memory.copyMemory(from: $0) }
+        (end, offset, isStarted, self.isReversed) = (fragments.count, 0, false, isReversed)
+        rows.removeAll(keepingCapacity: true)
+        nextRowIndex = 0
     }
 
     package func load() async throws(StorageError) {}
@@ -93,12 +108,14 @@ package final class FragmentCursor: SourceCursor {
         partitionDeletion = mutation.partitionDeletion
         key = FragmentCursor.pointer(mutation.key)
         staticRow = FragmentCursor.pointer(mutation.staticRow)
+        var rows: [RowSlice] = exchange(&self.rows, with: [])
+        defer { self.rows = rows }
         rows.removeAll(keepingCapacity: true)
         nextRowIndex = 0
         while let next = try mutation.nextRow() {
             let slice = RowSlice(
                 clustering: FragmentCursor.pointer(next.clustering), body: FragmentCursor.pointer(next.body))
-            if let last = rows.last {
+            if checksRows, let last = rows.last {
                 let order: Int = ByteOrder.compare(last.clustering, slice.clustering)
                 guard isReversed ? order > 0 : order < 0 else {
                     throw .invalid(offset: offset, what: "rows of a page that are not in order")
@@ -131,10 +148,12 @@ package final class FragmentCursor: SourceCursor {
     }
 
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
-        while batch.add(clustering: clustering, body: row, before: bound) {
-            guard nextRow() == .ready else { return false }
+        guard batch.add(clustering: clustering, body: row, before: bound) else { return true }
+        nextRowIndex = rows.withUnsafeBufferPointer { [nextRowIndex] rows in
+            rows[nextRowIndex...].firstIndex { !batch.add(clustering: $0.clustering, body: $0.body, before: bound) }
+                ?? rows.count
         }
-        return true
+        return nextRow() == .ready
     }
 
     package func nextRow() -> SourceStep {

@@ -48,12 +48,16 @@ extension MergedPage {
     private static func describe(_ fragment: RawSpan, _ graceStart: Int64) throws(DecodingError) -> (
         PartitionRange, Bool
     ) {
+        let mutation: MutationReader = try MutationReader(fragment)
+        return (
+            .one(token: mutation.token, key: [UInt8](copying: mutation.key)), try isOnlyDeletion(fragment, graceStart)
+        )
+    }
+
+    static func isOnlyDeletion(_ fragment: RawSpan, _ graceStart: Int64) throws(DecodingError) -> Bool {
         var mutation: MutationReader = try MutationReader(fragment)
-        let partition: PartitionRange = .one(token: mutation.token, key: [UInt8](copying: mutation.key))
         let deletion: Deletion = mutation.partitionDeletion
-        guard !deletion.isNone, deletion.localSeconds >= graceStart, mutation.staticRow.isEmpty else {
-            return (partition, false)
-        }
-        return (partition, try mutation.nextRow() == nil)
+        guard !deletion.isNone, deletion.localSeconds >= graceStart, mutation.staticRow.isEmpty else { return false }
+        return try mutation.nextRow() == nil
     }
 }

@@ -1,18 +1,17 @@
+package import Cluster
 import DataModel
 import Environment
 import Primitives
 package import Storage
 
-/// Builds a page from a replica's cursors, until one of the page's limits is reached.
-///
-///     cursor ─▶ fill ─▶ next cursor of the `ShardScan` ─▶ fill ─▶ … ─▶ page
+/// Builds a page from the rows of a `FragmentReader`, until one of the page's limits is reached.
 ///
 /// Only live rows count toward the row limit. Dead rows and all tombstones are included, because other replicas may
 /// lack them. With `omitsDeadRows`, dead rows are omitted, and the digest shows whether the replicas agree on them.
 ///
 /// `Sendable` is unchecked because the one task that reads a page hands it from shard to shard.
 package final class PageWriter: @unchecked Sendable {
-    private var request: PageRequest
+    private(set) var request: PageRequest
     private var bytes: ByteWriter
     /// The size of what a digest request or a `Pushdown` has not written to `bytes`. It counts toward the byte limit, so
     /// that the page ends at the same row on all replicas.
@@ -64,11 +63,21 @@ package final class PageWriter: @unchecked Sendable {
     private var byteLimit: Int
     /// Set for a page that a task reads on behalf of a client.
     var admission: ReplicaAdmission?
-    private var countedByteCount: Int = 0
+    /// The memory that `admission` has counted.
+    var countedByteCount: Int = 0
+    package var trace: RequestTrace?
+    /// Set if each token gets a digest of its own, instead of one for the page.
+    var tokenDigests: TokenDigests?
+    /// Whether the rows of the open partition are only hashed.
+    private var hashesOnly: Bool
+    /// The size up to which a row is written whole, although a `Pushdown` does not need all its values.
+    private var unprojectedByteLimit: Int
 
     /// - Parameter batch: used only during calls of `fill`. If nil, the writer allocates its own.
     package init(_ request: PageRequest, batch: RowBatch? = nil) {
         self.request = request
+        self.hashesOnly = request.isDigest
+        self.unprojectedByteLimit = request.pushdown?.unprojectedByteLimit ?? .max
         self.batch = batch
         self.rowsUntilBatch = batch == nil ? 2 : 0
         self.bytes = ByteWriter(capacity: request.isDigest ? 256 : 4_096)
@@ -78,6 +87,7 @@ package final class PageWriter: @unchecked Sendable {
     /// Starts a new page, reusing the buffers.
     package func restart(_ request: PageRequest) {
         self.request = request
+        (hashesOnly, unprojectedByteLimit) = (request.isDigest, request.pushdown?.unprojectedByteLimit ?? .max)
         byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit)
         bytes.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
         hashed.removeAll(keepingAtMost: RowRead.retainedBufferByteCount)
@@ -89,23 +99,6 @@ package final class PageWriter: @unchecked Sendable {
 
     /// The cursor steps between two yields to other work on the loop: well below 0.1 ms for small rows.
     static var stepsPerYield: Int { internalLimit(128, small: 5) }
-
-    /// Reads the cursor until it ends or the page is full, waiting for the disk and for memory if necessary.
-    ///
-    /// - Throws: `.overloaded` once the deadline has passed.
-    package func fill(from cursor: ReadCursor) async throws(StorageError) {
-        let permit: ReadPermit? = admission?.permit
-        while true {
-            let start: UInt64 = permit?.beginSlice() ?? 0
-            let progress: Progress = try fill(from: cursor, stepLimit: PageWriter.stepsPerYield)
-            await permit?.pace(since: start, needsDisk: cursor.needsDisk)
-            let added: Int = bytes.count + hashed.count - countedByteCount
-            countedByteCount += added
-            try await admission?.use(added)
-            if progress == .finished { return }
-            try await cursor.load(permit)
-        }
-    }
 
     package enum Progress {
         case finished, blocked, pausing
@@ -140,6 +133,15 @@ package final class PageWriter: @unchecked Sendable {
         return .pausing
     }
 
+    /// Adds a partition of which a cursor would return only this row.
+    func add(_ row: UnsafeRawBufferPointer, at address: RowAddress) throws(StorageError) {
+        address.key.withUnsafeBytes { beginPlainFragment(address.token, $0) }
+        let clustering: [UInt8] = address.clustering
+        try add(clustering.span.bytes.unsafeBytes, row, at: nil)
+        extendLifetime(clustering)
+        endPartition()
+    }
+
     /// The number of live rows still wanted from the open partition.
     private var remainingPartitionRows: Int { (request.partitionRowLimit ?? .max) &- (liveRowCount &- earlierRowCount) }
 
@@ -157,19 +159,58 @@ package final class PageWriter: @unchecked Sendable {
         }
         rowsUntilBatch = batch.rows.count > 1 ? 0 : 8
         let (arePartitions, droppedCells): (Bool, DroppedCells?) = (batch.arePartitions, cursor.droppedCells)
-        for row in batch.rows where !isFull && !hasTooManyTombstones && remainingPartitionRows > 0 {
+        let plainCount: Int = arePartitions || droppedCells != nil ? 0 : addPlainRows(batch.rows)
+        for row in batch.rows[plainCount...] where !isFull && !hasTooManyTombstones && remainingPartitionRows > 0 {
             let body: UnsafeRawBufferPointer = try droppedCells?.removed(from: row.body, scratch: &kept) ?? row.body
             if body.isEmpty { continue }
             if arePartitions {
                 endPartition()
                 if isFull { break }
-                var mutation: MutationWriter = beginFragment(Token(ofKey: row.key.bytes), row.key)
-                mutation.beginRows(&bytes)
-                fragment?.mutation = mutation
+                beginPlainFragment(Token(ofKey: row.key.bytes), row.key)
             }
             try add(row.clustering, body, at: nil)
         }
         stepCount &+= arePartitions ? batch.rows.count : batch.rows.count / 2
+    }
+
+    /// Adds the leading rows of the open partition that are hashed and sent as they are stored, and that reach no limit.
+    /// Returns their number. It writes what `add` would.
+    ///
+    /// Hot: most rows of a wide partition take this path.
+    private func addPlainRows(_ rows: UnsafeBufferPointer<RowBatch.Row>) -> Int {
+        guard var open = fragment, !hasTooManyTombstones else { return 0 }
+        let rowLimit: Int = min(rows.count, min(request.rowLimit &- liveRowCount, remainingPartitionRows) &- 1)
+        let (sizeLimit, freeByteCount): (Int, Int) = (hashesOnly ? .max : unprojectedByteLimit, freeByteCount)
+        var (count, byteCount): (Int, Int) = (0, 0)
+        while count < rowLimit, rows[count].bodyByteCount <= sizeLimit, RowPurge.leavesAlive(rows[count].body),
+            case let size = 8 &+ rows[count].clusteringByteCount &+ rows[count].bodyByteCount,
+            byteCount &+ size < freeByteCount
+        {
+            (count, byteCount) = (count &+ 1, byteCount &+ size)
+        }
+        guard count > 0 else { return 0 }
+        var room: ReservedBytes = hashed.room(for: byteCount)
+        for row in rows[..<count] {
+            room.put(UInt32(truncatingIfNeeded: row.clusteringByteCount))
+            room.put(row.clusteringStart, count: row.clusteringByteCount)
+            room.put(row.bodyStart, count: row.bodyByteCount)
+        }
+        hashed.take(room)
+        if hashesOnly {
+            unwrittenByteCount &+= byteCount
+        } else {
+            // A local writer stays in registers.
+            var output: ByteWriter = exchange(&bytes, with: .unallocated())
+            for row in rows[..<count] {
+                let body: Int = open.mutation.beginRow(clustering: row.clustering.bytes, to: &output)
+                output.write(row.body)
+                open.mutation.endBody(body, &output)
+            }
+            bytes = output
+            fragment = open
+        }
+        (hasLiveRow, liveRowCount, stepCount) = (true, liveRowCount &+ count, stepCount &+ byteCount >> 11)
+        return count
     }
 
     package func page() -> ReadPage {
@@ -185,12 +226,19 @@ package final class PageWriter: @unchecked Sendable {
 
     package var counts: (rows: Int, tombstones: Int) { (liveRowCount, tombstoneCount + searchedCount) }
 
-    var freeByteCount: Int { byteLimit - bytes.count - unwrittenByteCount }
+    /// The size of its buffers' contents.
+    var heldByteCount: Int { bytes.count + hashed.count }
 
-    private var isAtLimit: Bool { liveRowCount >= request.rowLimit || bytes.count &+ unwrittenByteCount >= byteLimit }
+    /// The size of the rows that it has read.
+    package var storedByteCount: Int { bytes.count &+ unwrittenByteCount }
+
+    var freeByteCount: Int { byteLimit - storedByteCount }
+
+    private var isAtLimit: Bool { liveRowCount >= request.rowLimit || storedByteCount >= byteLimit }
 
     /// Opens a partition. The returned writer has written only the key.
     private func beginFragment(_ token: Token, _ key: UnsafeRawBufferPointer) -> MutationWriter {
+        if let isWithheld = tokenDigests?.begin(token) { hashesOnly = isWithheld }
         let start: Int = bytes.count
         bytes.write(UInt32(0))
         let mutation = MutationWriter(table: request.table, token: token, key: key.bytes, to: &bytes)
@@ -203,6 +251,13 @@ package final class PageWriter: @unchecked Sendable {
         if ranges != nil { (ranges, stopClustering) = (nil, nil) }
         fragment = (start, mutation, token)
         return mutation
+    }
+
+    /// Opens a partition that has only rows.
+    private func beginPlainFragment(_ token: Token, _ key: UnsafeRawBufferPointer) {
+        var mutation: MutationWriter = beginFragment(token, key)
+        mutation.beginRows(&bytes)
+        fragment?.mutation = mutation
     }
 
     private var openKey: [UInt8] { [UInt8](bytes.unsafeBytes[keyRange]) }
@@ -253,7 +308,7 @@ package final class PageWriter: @unchecked Sendable {
             }
             try hashRow(row.bytes, clustering: clustering.bytes)
         }
-        if request.isDigest, isLive {
+        if hashesOnly, isLive {
             unwrittenByteCount &+= 8 &+ clustering.count &+ row.count
         } else if let body = fragment?.mutation.beginRow(clustering: clustering.bytes, to: &bytes) {
             try write(row)
@@ -273,7 +328,9 @@ package final class PageWriter: @unchecked Sendable {
     /// Writes the values of a row that the coordinator needs.
     @inline(__always)
     private func write(_ row: UnsafeRawBufferPointer) throws(StorageError) {
-        guard !request.isDigest, let columns = request.pushdown?.columns else { return bytes.write(row) }
+        guard !hashesOnly, row.count > unprojectedByteLimit, let columns = request.pushdown?.columns else {
+            return bytes.write(row)
+        }
         let start: Int = bytes.count
         do throws(DecodingError) {
             try ColumnProjection.write(row, keeping: columns, nowSeconds: request.nowSeconds, to: &bytes)
@@ -333,7 +390,7 @@ package final class PageWriter: @unchecked Sendable {
     }
 
     /// Closes the open partition, and marks the page as full if it has reached a limit.
-    private func endPartition() {
+    func endPartition() {
         guard var open = fragment else { return }
         fragment = nil
         open.mutation.beginRanges(&bytes)
@@ -370,7 +427,7 @@ package final class PageWriter: @unchecked Sendable {
             deadSum = DeadRowSum()
         }
         if hasLiveStatic, !hasLiveRow { liveRowCount += 1 }
-        foldDigest()
+        foldDigest(of: open.token)
         // The partition was read completely, so the next page starts with the next partition.
         if !isFull, isAtLimit {
             covered = ReadMark(token: open.token, key: omittedKey ?? openKey, clustering: nil)
@@ -416,13 +473,16 @@ package final class PageWriter: @unchecked Sendable {
         deletion.write(to: &hashed)
     }
 
-    private func foldDigest() {
+    private func foldDigest(of token: Token) {
         // An empty partition must hash like a missing one.
         guard hashed.count > hashedHeadByteCount else { return hashed.removeAll() }
+        // Only partitions with the same token continue each other's digest.
+        if tokenDigests != nil { digest = tokenDigests?.digests[token] ?? PageDigest() }
         hashed.write(digest.low)
         hashed.write(digest.high)
         let hash: (low: UInt64, high: UInt64) = Murmur3.hash(hashed.span)
         digest = PageDigest(low: hash.low, high: hash.high)
+        tokenDigests?.digests[token] = digest
         hashed.removeAll(keepingAtMost: 1 << 20)
     }
 }

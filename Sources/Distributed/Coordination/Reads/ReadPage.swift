@@ -92,9 +92,11 @@ package struct PageRequest: Sendable, Hashable {
     /// Whether it names so many partitions that its duration says nothing about the replica.
     var isLong: Bool { further.count >= 32 }
 
+    func clipsRanges(in table: TableStore) -> Bool { clipsRanges && table.mayClipRanges }
+
     /// The command for a replica's cursor.
     package func command(for table: TableStore) -> ReadCommand {
-        command.paged(rowCount: rowLimit, hasLazyRanges: clipsRanges && table.mayClipRanges)
+        command.paged(rowCount: rowLimit, hasLazyRanges: clipsRanges(in: table))
     }
 }
 

@@ -138,7 +138,7 @@ public final class RowReads: @unchecked Sendable {
 
     /// Requests digests to compare with a local page of one partition.
     ///
-    /// - Parameter page: this node's response to `request`, which is a digest request.
+    /// - Parameter request: a digest request for the same rows as `page`.
     package func begin(
         _ read: RowRead, _ parameters: Parameters, _ plan: ReplicaPlan, _ request: PageRequest, _ page: ReadPage,
         position: LogPosition,

@@ -13,8 +13,13 @@ package final class NodeReplica: Sendable {
     package let truncations: TruncationTimes?
     /// Indexed by shard; empty if partition ownership never changes.
     private let handover: [HandoverWrites]
+    let tables: TableLookup
 
-    package init(shards: [ReplicaShard], host: Host, handover: [HandoverWrites] = []) {
+    package init(
+        shards: [ReplicaShard], host: Host, handover: [HandoverWrites] = [],
+        tables: @escaping TableLookup = { _ in nil }
+    ) {
+        self.tables = tables
         self.shards = shards
         self.handover = handover
         self.truncations = shards[0].admission.truncations
@@ -107,91 +112,5 @@ package final class NodeReplica: Sendable {
     /// Forwards rows that a repair applied here to the partition's pending owners. On the shard's loop.
     package func forwardToPendingOwners(_ mutation: [UInt8], on shard: Int, madeAt: Int64? = nil) {
         if !handover.isEmpty { handover[shard].forwardToPendingOwners(mutation, madeAt: madeAt) }
-    }
-
-    /// Reads a page from all relevant shards.
-    ///
-    /// - Throws: `ReplicaError`.
-    package func page(_ request: PageRequest, _ trace: RequestTrace? = nil, within milliseconds: UInt32 = 60_000)
-        async throws -> ReadPage
-    {
-        let reads: ReadScheduler = shards[0].store.reads
-        let permit: ReadPermit = ReadPermit(reads, reads.replicas, shares: request.shares)
-        defer { permit.release() }
-        let deadline: UInt64 = host.time.monotonicNanoseconds + UInt64(milliseconds) * 1_000_000
-        let admission = ReplicaAdmission(permit: permit, deadline: deadline, time: host.time)
-        guard let token = request.spreadingToken else { return try await page(request, trace, admission: admission) }
-        return try await run(on: slices.shard(of: token)) { [self] replica in
-            let whole: ReadPage = try await page(request, trace, admission: admission)
-            do throws(StorageError) { return try await replica.reduced(whole, for: request, admission) } catch {
-                throw ReplicaError.storage(error)
-            }
-        }
-    }
-
-    func page(_ request: PageRequest, _ trace: RequestTrace?, admission: ReplicaAdmission) async throws -> ReadPage {
-        // Get the stamp first, so that all rows are read after that truncation.
-        let truncation: Int64 = truncations?.finished(request.table) ?? 0
-        let writer = PageWriter(request)
-        writer.admission = admission
-        let reservation: Int =
-            shards.first { $0.store.loop.isCurrent }?.store.table(request.table)?.readReservation ?? 0
-        do { try await admission.expect(reservation) } catch { throw ReplicaError.storage(error) }
-        var part: PageRequest = request
-        part.further = []
-        for index in 0...request.further.count {
-            if index > 0 { part.command = request.further[index - 1] }
-            if writer.isFull { break }
-            // Reading a single row never yields.
-            if index % 32 == 31 {
-                await admission.permit.yield()
-                do { try admission.checkDeadline() } catch { throw ReplicaError.storage(error) }
-            }
-            if case .one(let token, _) = part.command.partitions {
-                try await fill(writer, part, on: slices.shard(of: token), trace)
-            } else {
-                try await scan(writer, part, trace)
-            }
-            if writer.hasTooManyTombstones { throw ReplicaError.tooManyTombstones }
-        }
-        var page: ReadPage = writer.page()
-        page.truncation = truncation
-        trace?.addRows(live: page.liveRowCount, tombstones: page.tombstoneCount)
-        return page
-    }
-
-    private func fill(_ writer: PageWriter, _ part: PageRequest, on shard: Int, _ trace: RequestTrace?) async throws {
-        if shards[shard].store.loop.isCurrent { return try await shards[shard].fill(writer, part, trace) }
-        try await run(on: shard) { replica in try await replica.fill(writer, part, trace) }
-    }
-
-    private func scan(_ writer: PageWriter, _ request: PageRequest, _ trace: RequestTrace?) async throws {
-        var reader: ShardScan.Reader = ShardScan.Reader()
-        (reader.liveRowCount, reader.trace) = (max(1, request.partitionRowLimit ?? .max), trace)
-        reader.permit = writer.admission?.permit
-        reader.check = { [admission = writer.admission] in try admission?.checkDeadline() }
-        let scan: ShardScan = ShardScan(
-            request.command, of: request.table, on: self, nowSeconds: request.nowSeconds, for: reader)
-        // The shards copy about a page of rows before the writer sees any.
-        do {
-            try await writer.admission?.expect(min(writer.freeByteCount, min(request.rowLimit, 1 << 20) * 1_024))
-        } catch {
-            throw ReplicaError.storage(error)
-        }
-        while !writer.isFull, !writer.hasTooManyTombstones,
-            let step = try await scan.next(
-                rowCount: request.rowLimit - writer.counts.rows, byteCount: max(16 << 10, writer.freeByteCount))
-        {
-            switch step {
-            case .shard(let index, let command):
-                var part: PageRequest = request
-                part.command = command
-                try await fill(writer, part, on: index, trace)
-            case .gathered(let cursor):
-                do throws(StorageError) { try await writer.fill(from: cursor) } catch {
-                    throw ReplicaError.storage(error)
-                }
-            }
-        }
     }
 }

@@ -30,6 +30,11 @@ public enum ReplicaError: Error, Equatable, Sendable {
 }
 
 extension ReplicaError {
+    /// Wraps what a read into a page has thrown.
+    init(reading error: any Error) {
+        self = error as? ReplicaError ?? .storage(error as? StorageError ?? .overloaded)
+    }
+
     /// Whether the same mutation may be applied after a wait.
     var isTemporary: Bool {
         switch self {
@@ -53,7 +58,7 @@ extension ReplicaError {
 /// This node as a replica on one shard. It performs the writes and reads of local and remote coordinators.
 ///
 ///     mutation ─▶ admission ─▶ write stages ─▶ store ─▶ commit log ─▶ durable ─▶ waiter
-///     page request ─▶ cursor ─▶ page
+///     read ─▶ cursor ─▶ `RowConsumer`
 ///
 /// `Sendable` is unchecked because all of its state is used only on its loop.
 public final class ReplicaShard: @unchecked Sendable {
@@ -72,6 +77,8 @@ public final class ReplicaShard: @unchecked Sendable {
     package private(set) var changes: ChangeCapture?
     /// Evaluates the statements of coordinators. Without it, pages keep all their rows.
     package var makeReduction: ReductionFactory?
+    /// The buffer in which a `RowFinder` merges the versions of a row.
+    var mergedRow: ByteWriter = ByteWriter(capacity: 256)
     package var recorders: WriteGroupRecorders = WriteGroupRecorders()
     /// Performs the views stage; nil for a replica without it, and once view maintenance has stopped.
     private(set) var views: (any ViewMaintenance)?
@@ -418,6 +425,8 @@ public final class ReplicaShard: @unchecked Sendable {
         } catch { throw .storage(error) }
     }
 
+    package var view: ClusterView { admission.view }
+
     /// Whether a mutation that was encoded for the schema of an epoch names only a table and columns that still exist.
     package func isCurrent(_ mutation: [UInt8], schemaEpoch: UInt64) -> Bool {
         guard let id = UUID(mutation.span.bytes), let table = store.table(id) else { return false }
@@ -432,27 +441,6 @@ public final class ReplicaShard: @unchecked Sendable {
     package func hintTimeForStoredRows(in table: UUID) -> Int64 {
         let now: Int64 = admission.view.clock.date
         return admission.truncations?.hintTimeForStoredRows(in: table, now: now) ?? now
-    }
-
-    // MARK: Reads
-
-    /// Adds this shard's part to a page, and returns once that data is durable. A reader must never see a write that a
-    /// power failure could still lose.
-    package func fill(
-        _ page: PageWriter, _ request: PageRequest, _ trace: RequestTrace? = nil
-    ) async throws(ReplicaError) {
-        guard let table = store.table(request.table) else { throw .unknownTable(request.table) }
-        do throws(StorageError) {
-            trace?.addRead(request.command, of: table)
-            let memtableCount: Int = table.memtableCount
-            let cursor: ReadCursor = table.cursor(request.command(for: table))
-            let before = page.counts
-            try await page.fill(from: cursor)
-            trace?.addMerge(of: cursor, memtableCount: memtableCount)
-            cursor.recordCompletion(
-                rows: page.counts.rows - before.rows, tombstones: page.counts.tombstones - before.tombstones)
-            try await waitUntilDurable(cursor.lastPosition)
-        } catch { throw .storage(error) }
     }
 }
 

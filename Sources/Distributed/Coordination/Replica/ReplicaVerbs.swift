@@ -9,7 +9,7 @@ import Storage
 ///     forwarded mutation ─▶ relayed to the other local replicas, then handled as a mutation
 ///     mutation ─▶ owner shard ─▶ commit log and memtable ─▶ durable ─▶ empty response
 ///     read repair ─▶ owner shard, if the table was not truncated meanwhile ─▶ empty response
-///     page request ─▶ owner shards ─▶ page
+///     page request, index search ─▶ `ReadVerbs`
 ///
 /// If the connection's loop does not own the partition, the request hops to the owning shard and the response hops
 /// back.
@@ -24,8 +24,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     private let node: NodeReplica
     private let host: Host
     private let relay: MutationRelay
-    private let pages: PartitionPages
-    private let reads: ReplicaReadQueue
+    private let reads: ReadVerbs
     /// Responses that wait for the commit log, indexed by tag.
     private var waiting: ContiguousArray<(reply: ReplyAddress, position: LogPosition)?> = []
     private var freeSlots: ContiguousArray<Int> = []
@@ -39,8 +38,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         self.node = node
         self.host = host
         self.relay = MutationRelay(messages, host.time)
-        self.reads = ReplicaReadQueue(messages, node.shards[index])
-        self.pages = PartitionPages(messages, node.shards[index], node.truncations, reads)
+        self.reads = ReadVerbs(messages, node.shards[index], node)
     }
 
     /// Registers a handler on each loop. Call once, before any message arrives.
@@ -61,8 +59,8 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         case .readRepair: repair(body, reply)
         case .forwardedMutation: forward(.mutation, body, sender, reply)
         case .checkedForwardedMutation: forward(.checkedMutation, body, sender, reply)
-        case .readRange: read(body, sender, reply)
-        case .findPlaces: search(body, reply)
+        case .readRange: reads.read(body, sender, reply)
+        case .findPlaces: reads.search(body, reply)
         default: messages.fail(reply, code: 0, reason: "This node does not support the message type")
         }
     }
@@ -216,63 +214,5 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
 
     private func fail(_ reply: ReplyAddress, _ error: any Error) {
         messages.fail(reply, code: ReplicaError.reason(error).rawValue, reason: "\(error)")
-    }
-
-    // MARK: Reads
-
-    private func search(_ body: RawSpan, _ reply: ReplyAddress) {
-        let request: IndexSearchRequest
-        do throws(DecodingError) {
-            var decoded: IndexSearchRequest = try IndexSearchRequest(decoding: body)
-            decoded.command.deadlineNanoseconds = reply.deadlineNanoseconds
-            request = decoded
-        } catch {
-            return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
-        }
-        let node: NodeReplica = self.node
-        reads.run(shares: request.command.shares, reply) { [self] admission in
-            // A row key takes about this much as an object and in the response.
-            do throws(StorageError) { try await admission.expect(128 * request.command.placeLimit) } catch {
-                return fail(reply, ReplicaError.storage(error))
-            }
-            do {
-                let response: IndexResponse = try await node.searchIndex(request)
-                guard let link = messages.beginReply(reply) else { return }
-                IndexSearchRequest.write(response, to: &link.output)
-                link.end()
-            } catch {
-                fail(reply, error)
-            }
-        }
-    }
-
-    private func read(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyAddress) {
-        // A traced request stays on the connection's loop, which owns its trace.
-        let token: Token? = reply.isTraced ? nil : PageRequest.token(ofPartition: body)
-        if let token, case let owner = node.slices.shard(of: token), owner != index {
-            return messages.pass(.readRange, from: sender, body: body, reply: reply, to: owner)
-        }
-        let request: PageRequest
-        do throws(DecodingError) {
-            request = try PageRequest(decoding: body)
-        } catch {
-            return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
-        }
-        if token != nil { return pages.read(request, reply) }
-        if !reply.isTraced, let owner = request.spreadingToken.map(node.slices.shard(of:)), owner != index {
-            return messages.pass(.readRange, from: sender, body: body, reply: reply, to: owner)
-        }
-        let trace: RequestTrace? = messages.trace(of: reply)
-        reads.run(shares: request.shares, reply) { [self] admission in
-            do {
-                let page: ReadPage = try await replica.reduced(
-                    node.page(request, trace, admission: admission), for: request, admission)
-                await messages.reply(reply, byteCount: page.byteCount) { page.write(to: &$0) }
-            } catch let error as StorageError {
-                fail(reply, ReplicaError.storage(error))
-            } catch {
-                fail(reply, error)
-            }
-        }
     }
 }

@@ -17,7 +17,6 @@ extension RequestTrace {
         } else {
             add("Executing seq scan across \(table.sstableCount) sstables for \(name)")
         }
-        addSSTables([command], of: table)
     }
 
     /// Traces which SSTables a local read uses, and why it skips the others.

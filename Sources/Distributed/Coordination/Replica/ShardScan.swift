@@ -41,7 +41,7 @@ package final class ShardScan: @unchecked Sendable {
     private let table: UUID
     private let command: ReadCommand
     private let nowSeconds: Int64
-    private let reader: Reader
+    package let reader: Reader
     private var forecast: ScanForecast?
     /// The first token that is neither visited nor gathered. Nil at the end.
     private var position: Token?
@@ -90,8 +90,7 @@ package final class ShardScan: @unchecked Sendable {
 
     private func forecastIfSparse(wantedRowCount: Int) async throws -> ScanForecast? {
         if forecast == nil {
-            let density: TableDensity = try await node.run(on: node.shards.firstIndex { $0.store.loop.isCurrent } ?? 0)
-            { [table] in
+            let density: TableDensity = try await node.run(on: node.currentShard) { [table] in
                 guard let store = $0.store.table(table) else { throw ReplicaError.unknownTable(table) }
                 return TableDensity(store)
             }

@@ -138,7 +138,7 @@ package final class NodeCoordination: Sendable {
             shards: replicas, host: host,
             handover: zip(views, replicas).map { view, shard in
                 HandoverWrites(view: view, tables: { tables.find($0) }, hints: services.makeHintWriter(shard))
-            })
+            }, tables: { tables.find($0) })
         let writes = PartitionWrites(node: replica, writers: writers)
         var batchOptions: BatchLog.Options = batchLog
         batchOptions.writeTimeout = writeTimeout

@@ -20,9 +20,7 @@ struct LocalPage: Sendable {
     init(_ command: ReadCommand, of id: UUID, on replica: ReplicaShard) async throws {
         guard let table = replica.store.table(id) else { throw ViewFailure.dropped }
         let writer: PageWriter = PageWriter(LocalPage.request(command, of: id, now: replica.host.time.wallSeconds))
-        let cursor: ReadCursor = table.unmeteredCursor(command)
-        try await writer.fill(from: cursor)
-        try await replica.waitUntilDurable(cursor.lastPosition)
+        try await CursorRead(table.unmeteredCursor(command), into: writer).finish(on: replica)
         let page: ReadPage = writer.page()
         try await self.init(page, upTo: page.covered)
     }

@@ -16,9 +16,14 @@ package final class CurrentPosition {
     /// The offset of each clustering value in `decoded`, in the protocol's [bytes] format, plus the end offset.
     private var decodedOffsets: [Int] = []
     private var isDecoded = false
+    /// Set if the table has one clustering column, whose value is all in the key.
+    private let loneClustering: (kind: ValueKind, isDescending: Bool)?
 
     package init(_ table: CompiledTable) {
         self.table = table
+        self.loneClustering =
+            table.clustering.count == 1 && !table.keepsWrittenKeys
+            ? (table.clustering[0].form.kind, table.clustering[0].definition.isDescending) : nil
         let graceSeconds = Int64(table.definition.options.gcGraceSeconds)
         self.statics = RowSlots(
             columns: table.statics, slotByID: table.staticSlots, keepsWritten: table.keepsWrittenKeys,
@@ -83,6 +88,12 @@ package final class CurrentPosition {
         case .partitionKey: try writeKeyComponent(column.slot, to: &writer)
         case .clustering:
             guard hasRow else { return writer.write(Int32(-1)) }
+            if let (kind, isDescending) = loneClustering,
+                let filled = ComparableDecoder.decodeLone(
+                    clustering, kind: kind, descending: isDescending, into: writer.room(for: 20))
+            {
+                return writer.take(filled)
+            }
             try decodeClustering()
             let range: Range<Int> = decodedOffsets[column.slot]..<decodedOffsets[column.slot + 1]
             decoded.withUnsafeBytes { writer.write(UnsafeRawBufferPointer(rebasing: $0[range])) }
@@ -148,12 +159,13 @@ package final class CurrentPosition {
         column.kind == .static ? statics.values[column.slot] : regulars.values[column.slot]
     }
 
-    /// The bytes of the first `count` clustering columns.
-    package func clusteringPrefix(_ count: Int) throws(DecodingError) -> [UInt8] {
+    /// The bytes of the first `count` clustering columns. Valid as long as the row.
+    package func clusteringPrefix(_ count: Int) throws(DecodingError) -> UnsafeRawBufferPointer {
+        guard count > 0 else { return UnsafeRawBufferPointer(start: nil, count: 0) }
         var reader = ByteReader(unsafe RawSpan(_unsafeBytes: clustering))
         for column in table.clustering.prefix(count) {
             try ComparableDecoder.skip(&reader, form: column.form, descending: column.definition.isDescending)
         }
-        return [UInt8](UnsafeRawBufferPointer(rebasing: clustering[0..<reader.offset]))
+        return UnsafeRawBufferPointer(rebasing: clustering[0..<reader.offset])
     }
 }

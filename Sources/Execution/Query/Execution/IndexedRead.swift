@@ -4,11 +4,11 @@ import DataModel
 import Environment
 import Storage
 
-/// Reads a page of a SELECT through an index. It looks up row keys and then reads those rows normally, because index
-/// entries may be stale.
+/// Reads a page of a SELECT through an index. Entries may be stale, so the statement is applied to the rows that they name.
 ///
-///     search ─▶ row keys in token order ─▶ partition reads ─▶ SelectRun applies all restrictions
-///        └────▶ many matches: rows are scanned instead (`IndexBypass`)
+///     search ─┬─▶ rows on which the replicas agree ────────────┬─▶ SelectRun applies all restrictions
+///             ├─▶ other row keys, in token order ─▶ read by key ┘
+///             └─▶ many matches: rows are scanned instead (`IndexBypass`)
 ///
 /// `Sendable` is unchecked because it is confined to its event loop.
 final class IndexedRead: @unchecked Sendable {
@@ -54,6 +54,16 @@ final class IndexedRead: @unchecked Sendable {
 
     private var bypass: IndexBypass { IndexBypass(reader: reader, read: read, choices: choices, context: context) }
 
+    private var reading: MatchReading {
+        MatchReading(
+            proxy: reader.proxy, run: read.run, level: context.consistency, statement: context.statement,
+            trace: context.trace,
+            namesPartitions: namesPartitions)
+    }
+
+    /// Whether replicas read their matches, for EXPLAIN.
+    var readsOnReplicas: Bool { reading.isPossible }
+
     func run() async throws {
         if choices.matchesNothing {
             read.isComplete = true
@@ -97,8 +107,8 @@ final class IndexedRead: @unchecked Sendable {
         var remaining: ArraySlice<PlacedRead> = parts[...]
         while let first = remaining.first {
             var nextParts: ArraySlice<PlacedRead> = remaining.prefix(min(spanLimit, window.neededCount))
-            if let rowReads = try await searchEachNode(nextParts) {
-                if try await readRows(rowReads, isComplete: true) { return true }
+            if let matches = try await searchEachNode(nextParts) {
+                if try await readRows(matches, isComplete: true) { return true }
             } else if nextParts.count > 1, spanLimit > 1 {
                 continue
             } else {
@@ -114,9 +124,9 @@ final class IndexedRead: @unchecked Sendable {
         return false
     }
 
-    /// Returns the reads of all matches in consecutive ranges, or nil. Any search involves all shards of a node, so one
+    /// Returns all matches in consecutive ranges, or nil. Any search involves all shards of a node, so one
     /// for each range would cost the number of ranges times that of shards.
-    private func searchEachNode(_ parts: ArraySlice<PlacedRead>) async throws -> [ReadCommand]? {
+    private func searchEachNode(_ parts: ArraySlice<PlacedRead>) async throws -> MatchList? {
         guard parts.count > 1, var command = parts.first?.command, let last = parts.last else {
             return nil
         }
@@ -124,49 +134,59 @@ final class IndexedRead: @unchecked Sendable {
         let search: IndexCommand = makeSearch(
             command.partitions, placeLimit: min(matchLimit(rowCountToFetch), IndexedRead.nodeMatchLimit))
         let plans: [ReplicaPlan] = parts.flatMap { $0.separate.isEmpty ? [$0.plan] : $0.separate.map(\.plan) }
-        let response: IndexResponse? = try await reader.proxy.searchEachNode(search, plans, plan.table, read, context)
+        let rows: MatchCollector? = reading.collector(for: command, rowCount: rowCountToFetch)
+        let response: IndexResponse? = try await reader.proxy.searchEachNode(
+            search, plans, plan.table, read, context, rows: rows)
         guard case .places(let rowKeys, true, _)? = response else {
             spanLimit = response == nil || parts.count < 16 ? 1 : parts.count / 4
             return nil
         }
         context.trace?.add("The index matched \(rowKeys.count) rows")
-        return command.rows(at: rowKeys, namesPartitions: namesPartitions)
+        var matches: MatchList = MatchList()
+        try reading.add(rowKeys, rows, of: command, to: &matches)
+        return matches
     }
 
     /// Searches ranges concurrently and reads their rows together. A range with too many matches is read separately.
     private func readConcurrently(_ parts: ArraySlice<PlacedRead>) async throws -> Bool {
         let limit: Int = matchLimit(rowCountToFetch / parts.count)
-        let searches: [LoopWork<IndexResponse, any Error>] = parts.map { part in
+        let searches: [(rows: MatchCollector?, work: LoopWork<IndexResponse, any Error>)] = parts.map { part in
             let search: IndexCommand = makeSearch(part.command.partitions, placeLimit: limit)
-            return LoopWork("search an index", on: reader.loop, of: reader.host) { [self] in
-                try await searchIndex(search, in: part)
+            let rows: MatchCollector? = reading.collector(
+                for: part.command, rowCount: rowCountToFetch, searchCount: parts.count)
+            rows?.read.needsAll = true
+            let work: LoopWork<IndexResponse, any Error> = LoopWork("search an index", on: reader.loop, of: reader.host)
+            {
+                [self] in try await searchIndex(search, in: part, rows)
             }
+            return (rows, work)
         }
-        var rowReads: [ReadCommand] = []
+        var matches: MatchList = MatchList()
         for (part, search) in zip(parts, searches) {
             var failure: (any Error)?
             do {
-                if case .places(let rowKeys, true, _) = try await search.value() {
+                if case .places(let rowKeys, true, _) = try await search.work.value() {
                     context.trace?.add("The index matched \(rowKeys.count) rows")
-                    rowReads += part.command.rows(at: rowKeys, namesPartitions: namesPartitions)
+                    try reading.add(rowKeys, search.rows, of: part.command, to: &matches)
                     continue
                 }
             } catch { failure = error }
             // The page may fill before this range, in which case the range's failure must not fail it.
-            if try await readRows(rowReads, isComplete: true) { return true }
-            rowReads = []
+            if try await readRows(exchange(&matches, with: MatchList()), isComplete: true) { return true }
             if let failure, !(failure is PlacementMoved) { throw failure }
             if try await readMatches(part) { return true }
         }
-        return try await readRows(rowReads, isComplete: true)
+        return try await readRows(matches, isComplete: true)
     }
 
-    private func searchIndex(_ search: IndexCommand, in part: PlacedRead?) async throws -> IndexResponse {
+    private func searchIndex(_ search: IndexCommand, in part: PlacedRead?, _ rows: MatchCollector?) async throws
+        -> IndexResponse
+    {
         guard let part, !part.separate.isEmpty else {
-            return try await reader.proxy.searchIndex(search, part?.plan, plan.table, read, context)
+            return try await reader.proxy.searchIndex(search, part?.plan, plan.table, read, context, rows: rows)
         }
         let work: @Sendable () async throws -> IndexResponse = { [self] in
-            try await reader.proxy.searchIndex(search, part.plan, plan.table, read, context)
+            try await reader.proxy.searchIndex(search, part.plan, plan.table, read, context, rows: rows)
         }
         do { return try await reader.proxy.attempt(joined: part, context.consistency, read.deadline, work) } catch {
             hasJoinedSearchFailed = true
@@ -225,17 +245,33 @@ final class IndexedRead: @unchecked Sendable {
     /// Reads matched rows. Returns true if no more rows are needed.
     ///
     /// - Parameter isComplete: false if the last partition may have more matches.
-    private func readRows(_ commands: [ReadCommand], isComplete: Bool) async throws -> Bool {
-        matchCount += commands.reduce(0) { $0 + $1.slices.count }
-        if !commands.isEmpty {
+    private func readRows(_ matches: MatchList, isComplete: Bool) async throws -> Bool {
+        matchCount += matches.count
+        if !matches.unread.isEmpty || !matches.agreed.isEmpty {
             // No page size avoids the dead rows that stale entries name, and their number bounds the work.
             try await read.run.withoutTombstoneLimit(if: !namesPartitions) {
-                try await reader.read(commands, endsInside: !isComplete, read, plan, context)
+                guard !matches.agreed.isEmpty else {
+                    return try await reader.read(matches.unread, endsInside: !isComplete, read, plan, context)
+                }
+                try await interleave(matches, endsInside: !isComplete)
             }
             if read.run.isPageFull || read.run.isDone { return true }
         }
         if isComplete { try read.run.leavePartition() }
         return false
+    }
+
+    /// Consumes the agreed rows, and reads the others in their places, until the page is full.
+    @inline(never)
+    private func interleave(_ matches: MatchList, endsInside: Bool) async throws {
+        read.agreedRows = matches.agreed
+        defer { read.agreedRows = AgreedRows() }
+        if let first = matches.unread.first {
+            if try await read.consumeAgreedRows(before: first) { return }
+            try await reader.read(matches.unread, endsInside: endsInside, read, plan, context)
+            if read.run.isPageFull || read.run.isDone { return }
+        }
+        _ = try await read.consumeAgreedRows(before: nil, endsInside: endsInside)
     }
 
     /// Reads the matches for one command. Returns true if no more rows are needed.
@@ -252,9 +288,10 @@ final class IndexedRead: @unchecked Sendable {
             let isFirst: Bool = mayBypass && part == nil && after == nil
             let limit: Int = matchLimit(isFirst ? 0 : rowCountToFetch)
             let search: IndexCommand = makeSearch(command.partitions, after: after ?? start, placeLimit: limit)
+            let rows: MatchCollector? = part == nil ? nil : reading.collector(for: command, rowCount: rowCountToFetch)
             let response: IndexResponse
             do {
-                response = try await searchIndex(search, in: part)
+                response = try await searchIndex(search, in: part, rows)
             } catch is PlacementMoved {
                 if let part, !part.separate.isEmpty { return try await readMatches(part.separate, after: after) }
                 return try await scan(command, after: after)
@@ -277,9 +314,10 @@ final class IndexedRead: @unchecked Sendable {
                 case .declined(let later, _): if later != rest { return try await readMatches(later, part) }
                 }
             }
-            let commands: [ReadCommand] = command.rows(at: rowKeys, namesPartitions: namesPartitions)
+            var matches: MatchList = MatchList()
+            try reading.add(rowKeys, rows, of: command, to: &matches)
             let isLast: Bool = isComplete || rowKeys.last.map { command.ends(before: $0) } ?? false
-            if try await readRows(commands, isComplete: isLast) { return true }
+            if try await readRows(matches, isComplete: isLast) { return true }
             if isLast { return false }
             after = rowKeys.last
         }
@@ -332,41 +370,6 @@ extension ReadCommand {
     func ends(before rowKey: IndexedRowKey) -> Bool {
         guard case .one = partitions, let end = slices.last?.end else { return false }
         return !ByteOrder.precedes(rowKey.clustering, end)
-    }
-
-    /// Returns one read per matched partition, in order, restricted to the matched rows.
-    func rows(at rowKeys: [IndexedRowKey], namesPartitions: Bool) -> [ReadCommand] {
-        var commands: [ReadCommand] = []
-        commands.reserveCapacity(rowKeys.count)
-        var first = 0
-        while first < rowKeys.count {
-            let firstMatch: IndexedRowKey = rowKeys[first]
-            var end: Int = first + 1
-            while end < rowKeys.count, rowKeys[end].key == firstMatch.key { end += 1 }
-            var slices: [ClusteringSlice] = firstMatch.key.withUnsafeBytes { self.slices(of: firstMatch.token, $0) }
-            if !namesPartitions, !firstMatch.clustering.isEmpty {
-                let selected: [IndexedRowKey] = rowKeys[first..<end].filter {
-                    ReadCommand.isRow($0.clustering, in: slices)
-                }
-                slices = selected.map { .row($0.clustering) }
-            }
-            first = end
-            if slices.isEmpty, !self.slices.isEmpty { continue }
-            commands.append(
-                ReadCommand(
-                    partitions: .one(token: firstMatch.token, key: firstMatch.key), slices: slices, columns: columns))
-        }
-        return commands
-    }
-
-    /// Returns whether one of the ascending slices contains a row. Uses binary search, as IN can produce thousands.
-    private static func isRow(_ clustering: [UInt8], in slices: [ClusteringSlice]) -> Bool {
-        var (low, high): (Int, Int) = (0, slices.count)
-        while low < high {
-            let middle: Int = (low + high) / 2
-            if ByteOrder.precedes(clustering, slices[middle].end) { high = middle } else { low = middle + 1 }
-        }
-        return low < slices.count && !ByteOrder.precedes(clustering, slices[low].start)
     }
 }
 

@@ -117,7 +117,7 @@ final class ReadProxy: @unchecked Sendable {
     /// Searches many ranges with one request to each node. If it returns nil, half of the time is left for another way.
     func searchEachNode(
         _ search: IndexCommand, _ plans: [ReplicaPlan], _ table: CompiledTable, _ read: SelectRead,
-        _ context: RequestContext
+        _ context: RequestContext, rows: MatchCollector? = nil
     ) async throws -> IndexResponse? {
         try read.cancellation?.check()
         guard plans.count > 1 else { return nil }
@@ -125,16 +125,18 @@ final class ReadProxy: @unchecked Sendable {
             let search = try await unitingReplicas(
                 search, plans, context, { try await searchEachNode($0, plans, table, read, context) })
         else { return nil }
-        return try await read.admit(search) { (search: IndexCommand) in
+        rows?.read.needsAll = true
+        return try await read.admit(search, rows: rows) { (search: IndexCommand) in
             await coordination.reads.searchEachNode(
                 request(search, of: table, for: read), plans, context.consistency,
-                timeoutMilliseconds: read.deadline.remainingMilliseconds(host.time) / 2, trace: context.trace)
+                timeoutMilliseconds: read.deadline.remainingMilliseconds(host.time) / 2, rows: rows,
+                trace: context.trace)
         }
     }
 
     func searchIndex(
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
-        _ context: RequestContext
+        _ context: RequestContext, rows: MatchCollector? = nil
     ) async throws -> IndexResponse {
         var search: IndexCommand = search
         if let replicas, search.combination.filter != nil {
@@ -144,7 +146,8 @@ final class ReadProxy: @unchecked Sendable {
             else { return .tooMany }
             search = united
         }
-        return try await read.admit(search) { try await send($0, replicas, table, read, context) } ?? .tooMany
+        return try await read.admit(search, rows: rows) { try await send($0, replicas, table, read, context, rows) }
+            ?? .tooMany
     }
 
     private func request(_ search: IndexCommand, of table: CompiledTable, for read: SelectRead) -> IndexSearchRequest {
@@ -155,7 +158,7 @@ final class ReadProxy: @unchecked Sendable {
 
     private func send(
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
-        _ context: RequestContext
+        _ context: RequestContext, _ rows: MatchCollector?
     ) async throws -> IndexResponse {
         try read.cancellation?.check()
         let remainingMilliseconds: UInt32 = read.deadline.remainingMilliseconds(host.time)
@@ -164,7 +167,7 @@ final class ReadProxy: @unchecked Sendable {
         do {
             let response: IndexResponse = try await coordination.reads.searchIndex(
                 request(search, of: table, for: read), replicas, context.consistency,
-                timeoutMilliseconds: remainingMilliseconds, trace: context.trace)
+                timeoutMilliseconds: remainingMilliseconds, rows: rows, trace: context.trace)
             if read.deadline.hasPassed(host.time) { throw timeout }
             return response
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }

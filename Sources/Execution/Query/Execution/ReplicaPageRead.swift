@@ -109,6 +109,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         rowByteCount = proxy.coordination.replica.store.table(table.definition.id)?.expectedRowByteCount ?? 0
         var next = 0
         while next < parts.count {
+            if try await read.consumeAgreedRows(before: parts[next].command) { return false }
             // The table's mean says little about the rows of one statement, so a few are read first.
             let limit: Int = next == 0 && run.permit?.mayReadMegabytes == true ? 4 : parts.count
             let rowLimit: Int = min(window.neededCount, 1 + (2 << 20) / max(1, rowByteCount))
@@ -170,7 +171,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         let first: @Sendable (Int) async throws -> SizedPage = { [self] offset in
             try await page(at: offset, of: sources, for: parts[parts.startIndex + offset], targetRowCount)
         }
-        if aggregation == nil, !level.isSerial, run.permit?.hasLowPriority != true, read.canAggregateInParts(0) {
+        if aggregation == nil, !level.isSerial, run.permit?.hasLowPriority != true, read.canAggregateInParts {
             return try await aggregate(parts, first: first)
         }
         for (offset, part) in parts.enumerated() {
@@ -426,6 +427,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     /// Reads all pages of one part.
     private func consume(_ part: PlacedRead, first: () async throws -> SizedPage) async throws -> Progress {
         var command: ReadCommand = part.command
+        if try await read.consumeAgreedRows(before: command) { return .satisfied }
         run.beginCommand()
         do {
             var sized: SizedPage = try await first()
@@ -440,9 +442,9 @@ final class ReplicaPageRead: @unchecked Sendable {
                         "A replica has filtered out \(summary.rejectedRowCount) rows and aggregated "
                             + "\(summary.rowCount - summary.rejectedRowCount)")
                 }
-                let isFull: Bool = try await read.drive(run, page, on: proxy.loop, endsInside: endsInside)
+                let isSatisfied: Bool = try await read.drive(run, page, endsInside: endsInside)
                 run.tombstones.report(atLeast: reportedCount)
-                if isFull || run.isDone { return .satisfied }
+                if isSatisfied { return .satisfied }
                 if aggregation == nil {
                     read.noteProgress(through: page.covered?.token ?? command.partitions.end.token)
                 }

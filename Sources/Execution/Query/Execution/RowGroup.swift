@@ -21,9 +21,13 @@ final class RowGroup {
     private(set) var firstToken: Token = .maximum
     /// Nil while its user-defined aggregates are small.
     private var share: AggregateMemory.Share?
+    /// The slot of each aggregate's column, or -1 for `count(*)`. Empty if an argument has to be evaluated.
+    private let argumentSlots: [Int]
 
     init(_ plan: SelectPlan, _ bindings: Bindings) {
         self.plan = plan
+        let slots: [Int] = plan.aggregates.compactMap { $0.argument == nil ? -1 : $0.smallColumn?.slot }
+        self.argumentSlots = slots.count == plan.aggregates.count && !plan.callsUserFunctions ? slots : []
         reset(bindings)
     }
 
@@ -37,10 +41,15 @@ final class RowGroup {
     /// Returns whether a row with this key starts a new group, and if so records the key.
     ///
     /// - Parameter functionValue: the value of the GROUP BY function, if there is one.
-    func starts(key: [UInt8], clustering: [UInt8], functionValue: [UInt8]?) -> Bool {
-        if isOpen, key == self.key, clustering == self.clustering, matchesPreviousValue(functionValue) { return false }
-        self.key = key
-        self.clustering = clustering
+    func starts(key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, functionValue: [UInt8]?) -> Bool {
+        if isOpen, self.key.withUnsafeBytes({ ByteOrder.compare($0, key) }) == 0,
+            self.clustering.withUnsafeBytes({ ByteOrder.compare($0, clustering) }) == 0,
+            matchesPreviousValue(functionValue)
+        {
+            return false
+        }
+        self.key = [UInt8](key)
+        self.clustering = [UInt8](clustering)
         self.functionValue = functionValue
         return true
     }
@@ -54,7 +63,28 @@ final class RowGroup {
         return ByteComparableEncoding(.decimal).order(value.span.bytes, last.span.bytes) == 0
     }
 
-    func add(_ position: CurrentPosition, _ bindings: Bindings) throws {
+    /// Adds the current row of a run. Hot: once per row that is not added in bulk.
+    func add(rowOf run: SelectRun) throws {
+        guard isOpen, argumentSlots.count == states.count, !states.isEmpty else {
+            return try evaluate(run.position, run.bindings)
+        }
+        let row: RowSlots = run.position.regulars
+        for index in states.indices {
+            if argumentSlots[index] < 0 {
+                try states[index].add(nil)
+            } else {
+                try add(argumentSlots[index], row, index)
+            }
+        }
+    }
+
+    @inline(__always)
+    private func add(_ slot: Int, _ row: RowSlots, _ stateIndex: Int) throws(CQLError) {
+        if row.values[slot].hasValue { try states[stateIndex].add(bytes: row.bytes(slot)) }
+    }
+
+    @inline(never)
+    private func evaluate(_ position: CurrentPosition, _ bindings: Bindings) throws {
         var budget: ValueBudget = ValueBudget()
         if !isOpen {
             isOpen = true
@@ -71,9 +101,7 @@ final class RowGroup {
         var (memory, heldByteCount): (AggregateMemory?, Int) = (nil, 0)
         for index in states.indices {
             if let slot = plan.aggregates[index].smallColumn?.slot, !plan.callsUserFunctions {
-                if position.regulars.values[slot].hasValue {
-                    try states[index].add(bytes: position.regulars.bytes(slot))
-                }
+                try add(slot, position.regulars, index)
                 continue
             }
             guard let argument = plan.aggregates[index].argument else {

@@ -23,14 +23,15 @@ final class SelectRead: @unchecked Sendable {
     var uncheckedPlacement: Placement?
     /// Whether its partitions are read as one transaction, and nothing else has been read.
     var isOneTransaction: Bool = false
-    /// Whether single rows are read without a cursor, which neither traces nor paces them.
-    let looksUpRows: Bool
+    /// The matches of an index that need no read by key, although they lie between the commands.
+    var agreedRows: AgreedRows = AgreedRows()
+    let trace: RequestTrace?
     /// The rows that shards rejected before they reached `run`.
     private let prefilteredRowCount: Atomic<Int> = Atomic(0)
     /// The range that remained for this page of a scan.
     private var scannedTokens: (first: Token, last: Token)?
     private let plan: SelectPlan
-    private let isResuming: Bool
+    let isResuming: Bool
     /// What the largest response of an index search has counted as.
     private var matchByteCount: Int = 0
     /// The statement's LIMIT plus its OFFSET. Each run of a hybrid search keeps more rows.
@@ -40,6 +41,8 @@ final class SelectRead: @unchecked Sendable {
     var overtime: Overtime?
     /// Whether an estimate has preferred a scan to an index.
     var hasPassedOverIndex: Bool = false
+    /// For EXPLAIN: whether replicas would read the rows that their indexes match.
+    var readsMatchesOnReplicas: Bool = false
     /// When a large page stops growing, so that it does not time out. Set once the page is large.
     private var pageDeadline: Deadline?
     let cancellation: ReadCancellation?
@@ -69,13 +72,7 @@ final class SelectRead: @unchecked Sendable {
         self.consistency = context.consistency
         self.host = host
         self.cancellation = context.cancellation
-        var looksUpRows: Bool =
-            plan.hasPlainRows && !plan.callsUserFunctions && context.trace == nil
-            && context.permit?.hasLowPriority != true
-        #if PLANTS
-        if TestSwitches.skipsHotPath { looksUpRows = false }
-        #endif
-        self.looksUpRows = looksUpRows
+        self.trace = context.trace
         self.wholeDeadline =
             textRead?.deadline
             ?? Deadline(
@@ -153,19 +150,8 @@ final class SelectRead: @unchecked Sendable {
         run.permit?.keep(keyCount: commands.count + (commands.first?.slices.count ?? 0)) == false ? nil : self
     }
 
-    /// Counts the memory that a run holds, and waits until it may take more.
-    func reserveMemory(for run: SelectRun) async throws(CQLError) {
-        run.bindings.resultMemory?.endSlice(resultByteCount: run.rows.count + run.sortBuffer.byteCount)
-        if run.reportMemory() {
-            if run.sortBuffer.byteCount > run.byteLimit { run.sortAndTrim() }
-            guard run.rows.count + run.sortBuffer.byteCount <= run.byteLimit else { throw run.tooLarge }
-            try await waitForMemory()
-        }
-        if run === self.run, run.rows.count > run.byteLimit / 4, run.limits.pageByteCount < .max { endSlowPage() }
-    }
-
     /// Ends a large page after its next row, once it has used half of the time that was left when it became large.
-    private func endSlowPage() {
+    func endSlowPage() {
         pageDeadline = pageDeadline ?? Deadline(deadline.remaining(host.time) / 2, host.time)
         if pageDeadline?.hasPassed(host.time) == true { run.limits.shortenPage(toByteCount: run.rows.count + 1) }
     }
@@ -181,13 +167,17 @@ final class SelectRead: @unchecked Sendable {
     }
 
     /// Runs an index search, and counts its matches. Without a reservation it asks for few, and again if there are more.
-    func admit(_ search: IndexCommand, _ send: (IndexCommand) async throws -> IndexResponse?) async throws
-        -> IndexResponse?
+    ///
+    /// - Parameter rows: receives the rows of the matches.
+    func admit(_ search: IndexCommand, rows: MatchCollector?, _ send: (IndexCommand) async throws -> IndexResponse?)
+        async throws -> IndexResponse?
     {
         var search: IndexCommand = search
         search.deadlineNanoseconds = deadline.nanoseconds
         guard let permit = run.permit else { return try await send(search) }
         search.shares = permit.shares
+        let wanted: MatchRead? = rows?.read
+        if permit.reservedByteCount == 0 { rows?.limit(toByteCount: ReadMemory.smallReadByteCount / 2) }
         // A row of a filter takes a small part of the memory of a match.
         let filterCount: Int = search.combination.filterLimit / 64
         let matchCount: Int = search.combination.goal == .numbers ? 0 : search.placeLimit
@@ -195,22 +185,29 @@ final class SelectRead: @unchecked Sendable {
             if search.isInOrder, search.combination.filter == nil {
                 var probe: IndexCommand = search
                 probe.placeLimit = SelectRead.smallMatchCount
+                rows?.read.needsAll = true
                 let response: IndexResponse? = try await send(probe)
-                guard case .places(_, isComplete: false, _)? = response else { return response }
+                guard case .places(_, isComplete: false, _)? = response else { return count(response, rows) }
             }
             guard await permit.waitForMemory(until: deadline.nanoseconds), !permit.isReleased else {
                 throw CQLError.noReadMemory
             }
+            if let wanted { rows?.read = wanted }
         }
-        let response: IndexResponse? = try await send(search)
+        return count(try await send(search), rows)
+    }
+
+    /// Counts the memory of a search's response, and drops its rows if the statement may not keep them.
+    private func count(_ response: IndexResponse?, _ rows: MatchCollector?) -> IndexResponse? {
         var count: Int = 0
         if case .places(let rowKeys, _, _)? = response { count = rowKeys.count }
         if case .ranked(let rowKeys)? = response { count = rowKeys.count }
         if case .rows(let rows)? = response { count = rows.count / 16 }
+        if let rows, run.permit?.mayKeep(byteCount: rows.byteCount) == false { rows.discard() }
         // A match is held as a key and as a read command.
-        let added: Int = max(0, 512 * count - matchByteCount)
+        let added: Int = max(0, 512 * count + 2 * (rows?.byteCount ?? 0) - matchByteCount)
         matchByteCount += added
-        permit.use(added)
+        run.permit?.use(added)
         return response
     }
 
@@ -267,28 +264,13 @@ final class SelectRead: @unchecked Sendable {
         self.endsInside = endsInside
     }
 
-    /// The number of leading commands that may be read concurrently.
-    var readAheadEnd: Int { commands.count - (endsInside ? 1 : 0) }
-
-    /// Returns whether the partitions from this index on are independent, and so may be read concurrently.
-    func canReadAhead(from commandIndex: Int) -> Bool {
-        guard readAheadEnd - commandIndex > 1, commandIndex > 0 || !isResuming && !run.isInsidePartition else {
-            return false
-        }
-        // Their rows cannot be evaluated separately, but single rows can be copied.
-        if plan.isAggregate || plan.sortsRows { return singleRow(at: commandIndex) != nil }
-        if case .one = commands[commandIndex].partitions { return true }
-        return false
+    /// Whether the command is a range whose subranges can aggregate their rows independently.
+    var canAggregateInParts: Bool {
+        guard case .range? = commands.first?.partitions else { return false }
+        return !isResuming && !endsInside && !run.isInsidePartition && run.aggregatesInParts
     }
 
-    /// Returns whether a command is a range whose shards or subranges can aggregate their rows independently.
-    func canAggregateInParts(_ commandIndex: Int) -> Bool {
-        guard case .range = commands[commandIndex].partitions, plan.groupColumnCount == 0, !isResuming, !endsInside
-        else {
-            return false
-        }
-        return !run.isInsidePartition && run.group?.isMergeable ?? false
-    }
+    func countPrefiltered(_ count: Int) { prefilteredRowCount.add(count, ordering: .relaxed) }
 
     var rejectedRowCount: Int { run.rejectedRowCount + prefilteredRowCount.load(ordering: .relaxed) }
 
@@ -300,125 +282,49 @@ final class SelectRead: @unchecked Sendable {
         return (Double(last.value) - Double(first.value)) / 0x1p64
     }
 
-    /// Describes this read to the shards that gather rows for it.
-    func scanReader(_ trace: RequestTrace?) -> ShardScan.Reader {
-        var reader: ShardScan.Reader = ShardScan.Reader()
-        reader.trace = trace
-        reader.permit = run.permit
-        reader.selection = run.selection
-        reader.check = { [self] in
-            try cancellation?.check()
-            if deadline.hasPassed(host.time) { throw timeout }
-        }
-        guard !plan.isAggregate, !plan.table.views.isView else { return reader }
-        if plan.restrictions.filters.isEmpty, run.limits.perPartitionLimit < Int32.max || plan.isDistinct {
-            reader.liveRowCount = plan.isDistinct ? 1 : run.limits.perPartitionLimit
-        }
-        // A prefilter is immutable.
-        nonisolated(unsafe) let prefilter: RowPrefilter? = run.batchRowLimit > 0 ? run.prefilter : nil
-        guard prefilter != nil else { return reader }
-        reader.prefilter = { [self] rows in
-            let count: Int = prefilter?.countRejected(rows) ?? 0
-            // Short runs mean that the filter keeps many rows, and counting them would make the shards contend.
-            if count > 3 || count == rows.count { prefilteredRowCount.add(count, ordering: .relaxed) }
-            return count
-        }
-        return reader
+    /// Throws if the statement has been cancelled or has timed out.
+    func check() throws {
+        #if PLANTS
+        if ignoresCancellation { return }
+        #endif
+        try cancellation?.check()
+        if deadline.hasPassed(host.time) { throw timeout }
     }
 
-    /// Returns the next step of a scan within the deadline.
-    func next(of scan: ShardScan, on loop: any Loop) async throws -> ShardScan.Step? {
-        let byteCount: Int = min(2 << 20, run.limits.pageByteCount)
-        let wanted: Int = plan.isAggregate || plan.sortsRows ? run.rowCountToFetch : run.missingRowCount
-        do {
-            let step: ShardScan.Step?? = try await host.within(deadline.remaining(host.time), on: loop, "read") {
-                () -> ShardScan.Step? in try await scan.next(rowCount: wanted, byteCount: byteCount)
-            }
-            guard let step else { throw timeout }
-            if case .gathered? = step { run.inputByteCount = scan.gatheredByteCount }
-            return step
-        } catch ReplicaError.storage(let error) {
-            throw error
-        } catch ReplicaError.unknownTable { throw CQLError.invalid(message: "table \(plan.table.name) does not exist") }
+    #if PLANTS
+    var ignoresCancellation: Bool {
+        InjectedBug.isEnabled(.cancelReturnsPartialResult) && cancellation?.isCancelled == true
     }
+    #endif
 
-    /// Consumes a cursor, waiting for the disk as needed. Returns true if the page is full.
-    ///
-    /// - Parameter loop: the event loop of the cursor's shard, on which the caller runs.
-    func drive(_ cursor: ReadCursor, on loop: any Loop) async throws -> Bool {
-        try await drive(run, cursor, on: loop)
-    }
-
-    /// Consumes a cursor into `run`, which may be a part of the result that is merged later.
-    ///
-    /// - Parameter endsInside: whether the cursor ends inside a partition that a later cursor continues.
-    func drive(
-        _ run: SelectRun, _ cursor: ReadCursor, on loop: any Loop, endsInside: Bool = false
-    ) async throws -> Bool {
-        let (rowCount, tombstoneCount): (Int, Int) = (run.rowCount, run.tombstoneCount)
-        // Many small partitions can exhaust the timeout without any of them yielding.
-        if plan.callsUserFunctions || run.permit?.hasLowPriority == true, deadline.hasPassed(host.time) {
+    /// Runs work on the current shard. At the deadline it fails, and the work continues unobserved.
+    func withinDeadline<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) async throws -> Value {
+        let loop: any Loop = host.loops.first(where: \.isCurrent) ?? host.loops[0]
+        guard let value = try await host.within(deadline.remaining(host.time), on: loop, "read", work) else {
             throw timeout
         }
-        while true {
-            #if PLANTS
-            if InjectedBug.isEnabled(.cancelReturnsPartialResult), cancellation?.isCancelled == true { return false }
-            #endif
-            try cancellation?.check()
-            let start: UInt64 = run.permit?.beginSlice() ?? 0
-            let progress: SelectRun.Progress = try run.drive(cursor, endsInside: endsInside)
-            if start > 0 { await run.permit?.pace(since: start, needsDisk: cursor.needsDisk) }
-            try await reserveMemory(for: run)
-            switch progress {
-            case .finished, .pageIsFull:
-                recordEnd(of: cursor, run, rowCount, tombstoneCount)
-                // Yield if the last row was expensive, because the next cursor may follow immediately.
-                if run.drainWorkSteps() >= SelectRun.stepsPerYield { await Task.yield() }
-                return progress == .pageIsFull
-            case .yielding:
-
-                if deadline.hasPassed(host.time) { throw timeout }
-                if let permit = run.permit { await permit.yield() } else { await Task.yield() }
-            case .blocked:
-
-                let borrowed = BorrowedCursor(cursor: cursor)
-                let loaded: Bool? = try await host.within(deadline.remaining(host.time), on: loop, "read") {
-                    try await borrowed.cursor.load()
-                    return true
-                }
-                if loaded == nil || deadline.hasPassed(host.time) { throw timeout }
-            }
-        }
+        return value
     }
 
-    /// Reports the memory between two partitions, and yields now and then, which reading a small one never does.
+    /// Consumes a cursor over rows in memory into `run`, which may be a part. Returns true if it needs no more rows.
     ///
-    /// - Parameter stepCount: the cost of the rows that were evaluated without a cursor.
-    func pause(before commandIndex: Int, stepCount: Int) async throws {
-        try await reserveMemory(for: run)
-        guard commandIndex % ShardReader.partitionWindow == 0 || stepCount >= SelectRun.stepsPerYield else { return }
-        await Task.yield()
-        try cancellation?.check()
-        if commandIndex < commands.count, deadline.hasPassed(host.time) { throw timeout }
+    /// - Parameter endsInside: whether the cursor ends inside a partition that a later cursor continues.
+    func drive(_ run: SelectRun, _ cursor: ReadCursor, endsInside: Bool = false) async throws -> Bool {
+        try await CursorRead(cursor, into: SelectConsumer(self, into: run), endsInside: endsInside).drain()
     }
 
-    private func recordEnd(of cursor: ReadCursor, _ run: SelectRun, _ rowCount: Int, _ tombstoneCount: Int) {
-        cursor.recordCompletion(rows: run.rowCount - rowCount, tombstones: run.tombstoneCount - tombstoneCount)
-    }
-
-    /// Waits until the commit log is durable up to `position`. No client may see the data before that.
-    func waitUntilDurable(_ position: LogPosition, in replica: ReplicaShard) async throws {
-        if replica.store.log.acknowledgeable >= position { return }
-        let isDurable: Bool? = try await host.within(deadline.remaining(host.time), on: replica.store.loop, "read") {
-            try await replica.waitUntilDurable(position)
-            return true
-        }
-        if isDurable == nil { throw timeout }
-    }
-
-    /// `Sendable` is unchecked because the cursor stays on its event loop, and its owner does not use it meanwhile.
-    private struct BorrowedCursor: @unchecked Sendable {
-        let cursor: ReadCursor
+    /// Consumes the agreed rows that precede a read by key, or all of them. Returns true if no more rows are needed.
+    ///
+    /// - Parameter endsInside: whether later reads may continue the last partition.
+    func consumeAgreedRows(before command: ReadCommand?, endsInside: Bool = true) async throws -> Bool {
+        guard !agreedRows.isEmpty,
+            let page = try agreedRows.take(
+                through: command?.partitions.start.token,
+                graceStart: plan.table.definition.options.graceStart(at: run.now))
+        else { return false }
+        if try await drive(run, page, endsInside: endsInside) || run.isPageFull { return true }
+        run.tombstones.add(omitted: page.omittedTombstoneCount, counted: 0)
+        return false
     }
 
     private var timeout: CQLError {

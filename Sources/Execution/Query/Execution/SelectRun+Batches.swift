@@ -10,7 +10,11 @@ extension SelectRun {
     /// - Parameter stepCount: increased by the approximate cost of the batch, in cursor steps.
     func consumeBatch(from cursor: ReadCursor, _ stepCount: inout Int) throws -> Progress? {
         let batch: RowBatch = self.batch
-        let limit: Int = plan.returnsEveryRow ? missingRowCount : batchRowLimit
+        var limit: Int = plan.returnsEveryRow ? missingRowCount : batchRowLimit
+        if limits.remainingInPartition < limit, plan.returnsEveryRow, plan.restrictions.namesPartitions {
+            limit = max(1, limits.remainingInPartition)
+        }
+        let prefilter: RowPrefilter? = self.prefilter
         try cursor.fill(
             batch, limit: min(limit, batchSchedule.rowLimit(isBrief: permit?.hasLowPriority == true)), now: now)
         var remainingRows: UnsafeBufferPointer<RowBatch.Row> = batch.rows
@@ -34,13 +38,15 @@ extension SelectRun {
                 continue
             }
             let start: Int = rows.count
-            let count: Int = try consumeInBulk(remainingRows, arePartitions: batch.arePartitions)
+            let count: Int =
+                first.mayBeUniform ? try consumeInBulk(remainingRows, arePartitions: batch.arePartitions) : 0
             if count == 0, batch.arePartitions {
                 try enterPartition(key: first.key, staticRow: UnsafeRawBufferPointer(start: nil, count: 0))
             }
             let shouldContinue: Bool =
                 count > 0 ? !isFull && !isDone : try consumeRow(first.clustering, first.body, cursor)
             guard shouldContinue else { return isDone ? .finished : .pageIsFull }
+            if count > 0, !batch.arePartitions, limits.isPartitionDone { skipPartition(cursor) }
             stepCount += 1 + count / 16 + (rows.count - start) >> 12 + drainWorkSteps()
             remainingRows = UnsafeBufferPointer(rebasing: remainingRows[max(1, count)...])
         }
@@ -58,7 +64,9 @@ extension SelectRun {
     private func consumeInBulk(_ batch: UnsafeBufferPointer<RowBatch.Row>, arePartitions: Bool) throws -> Int {
         var count = 0
         if let group {
-            guard plan.aggregatesStoredRows, group.isOpen else { return 0 }
+            guard batch[0].body[0] == RowFlags.marker.rawValue, plan.aggregatesStoredRows, group.isOpen else {
+                return 0
+            }
             count = try group.add(leading: batch)
         } else if let projection {
             let rowLimit: Int = min(missingRowCount, arePartitions ? .max : limits.remainingInPartition)
@@ -84,6 +92,11 @@ extension SelectRun {
         else { return }
         rows.reserve(min(min(missingRowCount, 1 << 20) * (rowByteCount + rowByteCount / 16 + 1), 2 << 20))
     }
+}
+
+extension RowBatch.Row {
+    /// False if its header shows a TTL, a tombstone or a collection, so that it has to be decoded.
+    @inline(__always) fileprivate var mayBeUniform: Bool { body[0] <= RowFlags.marker.rawValue }
 }
 
 /// Decides when a read next tries a batch. Batches cost more than they save when rows must be merged, so the attempts

@@ -1,12 +1,13 @@
 import CQL
+import Coordination
 import DataModel
 import Environment
 import Primitives
 
 /// Partial runs for partitions or shards that are read concurrently, and how they are merged.
 extension SelectRun {
-    /// The maximum size of the rows that one partial run buffers.
-    static var partByteCount: Int { internalLimit(1 << 20, small: 300) }
+    /// Whether it combines all rows into one, and subsets of them can be aggregated separately.
+    var aggregatesInParts: Bool { plan.groupColumnCount == 0 && group?.isMergeable == true }
 
     /// Returns a partial run, limited to the rows that this run can still use.
     func makePart() -> SelectRun {
@@ -17,7 +18,7 @@ extension SelectRun {
             plan: plan, bindings: bindings, ranking: ranking, limit: limits.remaining,
             perPartitionLimit: limits.perPartitionLimit,
             pageSize: limits.pageSize == .max ? -1 : max(1, limits.pageSize - rowCount), resuming: nil,
-            tombstones: tombstoneLimit, pageByteCount: SelectRun.partByteCount, filters: filters)
+            tombstones: tombstoneLimit, pageByteCount: FragmentReader.partByteCount, filters: filters)
         part.partitionStepCount = partitionStepCount
         part.permit = permit
         part.tombstones = TombstoneCounter(innerPageSize: tombstones.innerPageSize)

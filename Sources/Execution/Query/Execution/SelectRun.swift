@@ -24,6 +24,7 @@ package final class SelectRun: @unchecked Sendable {
     let position: CurrentPosition
     /// If all outputs are plain columns, the slot of each regular column, and -1 for other columns.
     private let plainSlots: [Int]
+    private let hasFilters: Bool
     /// Empty if all outputs are plain columns.
     private let selectors: [CompiledSelector]
     package internal(set) var rows = ByteWriter(capacity: 512)
@@ -81,6 +82,7 @@ package final class SelectRun: @unchecked Sendable {
         self.now = bindings.nowSeconds
         self.position = CurrentPosition(plan.table)
         self.plainSlots = plan.plainColumns?.map { $0.kind == .regular ? $0.slot : -1 } ?? []
+        self.hasFilters = !plan.restrictions.filters.isEmpty
         self.selectors = plan.plainColumns == nil ? plan.outputs.map(\.selector) : []
         self.limits = PageLimits(
             pageSize: plan.isAggregate && plan.groupColumnCount == 0 ? .max : pageSize, pageByteCount: pageByteCount,
@@ -123,12 +125,14 @@ package final class SelectRun: @unchecked Sendable {
         now = bindings.nowSeconds
     }
 
-    /// Whether a limit has ended the page at `last`, with no later row read and no earlier live row omitted.
-    var hasStoppedAtLastRow: Bool { plan.returnsEveryRow && (isDone || isFull) }
+    /// Whether a limit has ended the page of one partition at `last`, with no later row read and no earlier live row omitted.
+    var hasStoppedAtLastRow: Bool { plan.returnsEveryRow && (isDone || isFull || limits.isPartitionDone) }
+
+    var resultByteCount: Int { rows.count + sortBuffer.byteCount }
 
     /// Reports the run's memory to its permit. Returns whether it must wait before it takes more.
     func reportMemory() -> Bool {
-        let added: Int = rows.count + sortBuffer.byteCount + inputByteCount - reportedByteCount
+        let added: Int = resultByteCount + inputByteCount - reportedByteCount
         guard added.magnitude > 16 << 10, let permit else { return false }
         reportedByteCount += added
         return permit.use(added)
@@ -241,7 +245,7 @@ package final class SelectRun: @unchecked Sendable {
         if partition.isSkipped { cursor.skipPartition() } else { recordRangeTombstones(of: cursor) }
     }
 
-    private func skipPartition(_ cursor: ReadCursor?) {
+    func skipPartition(_ cursor: ReadCursor?) {
         partition.skip()
         ranges = nil
         cursor?.skipPartition()
@@ -308,6 +312,7 @@ package final class SelectRun: @unchecked Sendable {
         }
         try emit()
         if isFull || isDone { return false }
+        if limits.isPartitionDone { skipPartition(cursor) }
         return true
     }
 
@@ -332,7 +337,10 @@ package final class SelectRun: @unchecked Sendable {
         }
     }
 
-    func matchesFilters() throws -> Bool {
+    @inline(__always)
+    func matchesFilters() throws -> Bool { try !hasFilters || evaluateFilters() }
+
+    private func evaluateFilters() throws -> Bool {
         try plan.restrictions.filters.withUnsafeBufferPointer { all in
             var words: AnalyzedFilter.RowWords = []
             for index in all.indices where !all[index].isAlternative {
@@ -421,7 +429,7 @@ package final class SelectRun: @unchecked Sendable {
 
     /// Returns the byte-comparable ORDER BY columns. Empty, and therefore first, for a partition without rows.
     private func rowOrder() throws -> [UInt8] {
-        position.hasRow ? try position.clusteringPrefix(plan.sortedColumnCount) : []
+        position.hasRow ? [UInt8](try position.clusteringPrefix(plan.sortedColumnCount)) : []
     }
 
     private func countRow() throws {
@@ -445,12 +453,12 @@ package final class SelectRun: @unchecked Sendable {
             functionValue = try SelectorEvaluation.value(function, position, bindings, [])
         }
         return group.starts(
-            key: [UInt8](position.key), clustering: try position.clusteringPrefix(prefix), functionValue: functionValue)
+            key: position.key, clustering: try position.clusteringPrefix(prefix), functionValue: functionValue)
     }
 
     private func add(to group: RowGroup) throws {
         if plan.sortsRows, !group.isOpen { group.order = try rowOrder() }
-        try group.add(position, bindings)
+        try group.add(rowOf: self)
         recordLastPosition()
     }
 

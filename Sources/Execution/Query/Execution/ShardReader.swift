@@ -20,10 +20,6 @@ final class ShardReader: @unchecked Sendable {
     private let node: NodeContext
     let configuration: ShardConfiguration
     private let identifiers: TimeUUIDSource
-    let singleRows: SingleRowReader
-
-    /// The number of partitions read concurrently, across all shards.
-    static let partitionWindow: Int = 32
 
     init(
         index: Int, store: ShardStore, host: Host, node: NodeContext, group: ShardGroup,
@@ -40,7 +36,6 @@ final class ShardReader: @unchecked Sendable {
         self.node = node
         self.configuration = configuration
         self.identifiers = identifiers
-        self.singleRows = SingleRowReader(store)
     }
 
     func bindings(_ values: [TermValue], _ context: RequestContext) -> Bindings {
@@ -172,11 +167,10 @@ final class ShardReader: @unchecked Sendable {
             read.isComplete = true
             for command in read.commands {
                 let cursor = ReadCursor(sources: [rows.makeCursor(command)], isReversed: command.isReversed)
-                if try await read.drive(cursor, on: loop) {
+                if try await read.drive(read.run, cursor) {
                     read.isComplete = false
                     break
                 }
-                if read.run.isDone { break }
             }
         } else if try await !readIndexed(read, plan, bindings, context) {
             if context.consistency.isSerial, context.pagingState == nil, plan.table.transactionalMode == .full,
@@ -241,7 +235,11 @@ final class ShardReader: @unchecked Sendable {
     @discardableResult
     private func readStored(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws -> RowSource
     {
-        let placed: [PlacedRead]? = try proxy.placedParts(read.commands, plan, context.consistency)
+        // Only a read of pages puts agreed rows between its own.
+        let placed: [PlacedRead]? =
+            read.agreedRows.isEmpty
+            ? try proxy.placedParts(read.commands, plan, context.consistency)
+            : try proxy.placed(read.commands, of: plan.table, context.consistency)
         read.scansLocalReplica = false
         if let placed, read.mayScanLocalReplica, case .range? = read.commands.first?.partitions {
             read.scansLocalReplica = placed.allSatisfy {
@@ -251,7 +249,7 @@ final class ShardReader: @unchecked Sendable {
         }
         if var parts = placed, !read.scansLocalReplica {
             if read.commands.count == 1 { parts = try proxy.joined(parts, of: plan.table, context.consistency) }
-            if read.commands.count == 1, read.canAggregateInParts(0), let density = density(of: plan) {
+            if read.commands.count == 1, read.canAggregateInParts, let density = density(of: plan) {
                 parts = parts.flatMap {
                     $0.divided(byShare: density.share(ofRows: internalLimit(100_000, small: 7), orBytes: 16 << 20))
                 }
@@ -267,39 +265,36 @@ final class ShardReader: @unchecked Sendable {
     private func readLocalShards(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws {
         context.trace?.addRead(read.commands, of: plan.table)
         defer { context.trace?.addRows(live: read.run.rowCount, tombstones: read.run.tombstoneCount) }
-        if plan.aggregatesRange, read.commands.count == 1, let density = density(of: plan) {
-            // A cursor keeps its memtables and SSTables from being freed, and progress is known only between slices.
-            let (rows, bytes): (Int, Int) = (internalLimit(1 << 20, small: 5), 8 << 20)
-            let share: Double = density.share(ofRows: rows * group.slices.count, orBytes: bytes * group.slices.count)
-            read.setCommands(read.commands[0].divided(byShare: share), endsInside: read.endsInside)
-        }
-        var next = 0
-        while next < read.commands.count {
-            read.noteProgress(through: read.commands[next].partitions.start.token)
+        let reader = FragmentReader(
+            plan.table.definition.id, on: coordination.reads.node, from: coordination.replica,
+            into: SelectConsumer(read, into: read.run))
+        do {
+            let isSatisfied: Bool =
+                plan.aggregatesRange && read.commands.count == 1
+                ? try await aggregate(read, by: reader)
+                : try await reader.read(read.commands, endsInside: read.endsInside)
+            if !isSatisfied { read.isComplete = true }
+        } catch ReplicaError.unknownTable { throw CQLError.invalid(message: "table \(plan.table.name) does not exist") }
+    }
+
+    /// Reads a range in slices. A cursor keeps its memtables and SSTables from being freed, and progress is known only
+    /// between slices. Returns true if no more rows are needed.
+    @inline(never)
+    private func aggregate(_ read: SelectRead, by reader: FragmentReader) async throws -> Bool {
+        let (rows, bytes): (Int, Int) = (internalLimit(1 << 20, small: 5), 8 << 20)
+        let share: Double? = density(of: read.run.plan)?
+            .share(ofRows: rows * group.slices.count, orBytes: bytes * group.slices.count)
+        let slices: [ReadCommand] = share.map(read.commands[0].divided(byShare:)) ?? read.commands
+        for (index, slice) in slices.enumerated() {
+            read.noteProgress(through: slice.partitions.start.token)
             // A long aggregate must not finish a scan whose result will be discarded.
-            if plan.aggregatesRange { try checkPlacement(of: read) }
-            if group.executors.count > 1, read.canReadAhead(from: next) {
-                let end: Int = min(read.readAheadEnd, next + window(from: next, of: read, plan))
-                context.trace?.add("Reading \(end - next) partitions")
-                if try await readAhead(read, next..<end, context.trace) { return }
-                try await read.reserveMemory(for: read.run)
-                next = end
-            } else if group.executors.count > 1, read.canAggregateInParts(next) {
-                try await aggregateByShard(read, read.commands[next], context.trace)
-                next += 1
-            } else if case let step = try singleRows.consume(read, from: next), step.end > next {
-                if !store.isDurable(step.position) { try await waitUntilDurable(read, step.position) }
-                if step.isSatisfied { return try await read.reserveMemory(for: read.run) }
-                next = step.end
-                try await read.pause(before: next, stepCount: step.stepCount)
-            } else {
-                let endsInside: Bool = read.endsInside && next == read.commands.count - 1
-                if try await readInOrder(read, read.commands[next], context, endsInside: endsInside) { return }
-                next += 1
-                try await read.pause(before: next, stepCount: 0)
-            }
+            try checkPlacement(of: read)
+            if try await reader.read([slice], endsInside: read.endsInside && index == slices.count - 1) { return true }
+            guard index + 1 < slices.count else { break }
+            await Task.yield()
+            try read.check()
         }
-        read.isComplete = true
+        return false
     }
 
     /// Estimates the size of a table in the whole ring.
@@ -314,75 +309,5 @@ final class ShardReader: @unchecked Sendable {
         read.setCommands(commands, endsInside: endsInside)
         try await readStored(read, plan, context)
         read.isComplete = false
-    }
-
-    /// Reads a command from its shards in order. Returns true if no more rows are needed.
-    func readInOrder(
-        _ read: SelectRead, _ command: ReadCommand, _ context: RequestContext?,
-        endsInside: Bool = false
-    ) async throws -> Bool {
-        let trace: RequestTrace? = context?.trace
-        func visit(_ shard: Int, _ part: ReadCommand) async throws -> Bool {
-            if shard == index { return try await fill(read.run, of: read, part, trace, endsInside: endsInside) }
-            trace?.add("Reading from shard \(shard)")
-            return try await group.run(on: shard) {
-                try await $0.reader.fill(read.run, of: read, part, trace, endsInside: endsInside)
-            }
-        }
-        read.run.beginCommand()
-        let tokens: ClosedRange<Token> = command.partitions.tokens
-        if tokens.lowerBound == tokens.upperBound || group.slices.count == 1 {
-            return try await visit(group.slices.shard(of: tokens.lowerBound), command) || read.run.isDone
-        }
-        let scanReader: ShardScan.Reader = read.scanReader(trace)
-        let scan = ShardScan(
-            command, of: read.run.plan.table.definition.id, on: coordination.reads.node, nowSeconds: read.run.now,
-            for: scanReader)
-        while let step = try await read.next(of: scan, on: loop) {
-            let isFull: Bool =
-                switch step {
-                case .shard(let shard, let part): try await visit(shard, part)
-                // The shards have dropped the rejected rows, which would have ended internal pages.
-                case .gathered(let cursor) where scanReader.prefilter != nil:
-                    try await read.run.withoutTombstoneLimit {
-                        try await read.drive(read.run, cursor, on: loop, endsInside: endsInside)
-                    }
-                case .gathered(let cursor): try await read.drive(read.run, cursor, on: loop, endsInside: endsInside)
-                }
-            if isFull || read.run.isDone { return true }
-        }
-        return false
-    }
-
-    /// Reads this shard's part of a command. Returns true if the page is full.
-    func fill(
-        _ run: SelectRun, of read: SelectRead, _ command: ReadCommand, _ trace: RequestTrace?, endsInside: Bool = false
-    ) async throws -> Bool {
-        let table: TableStore = try table(of: run.plan)
-        trace?.addSSTables([command], of: table)
-        let cursor: ReadCursor = table.cursor(
-            command.paged(rowCount: run.rowCountToFetch), selecting: run.selection(in: table))
-        let isFull: Bool = try await read.drive(
-            run, cursor, on: loop, endsInside: endsInside)
-        try await waitUntilDurable(read, cursor.lastPosition)
-        return isFull
-    }
-
-    func table(of plan: SelectPlan) throws(CQLError) -> TableStore {
-        guard let table = store.table(plan.table.definition.id) else {
-            throw .invalid(message: "table \(plan.table.name) does not exist")
-        }
-        return table
-    }
-
-    func waitUntilDurable(_ read: SelectRead, _ position: LogPosition) async throws {
-        do {
-            try await read.waitUntilDurable(position, in: coordination.replica)
-        } catch is StorageError {
-            throw coordination.view.cqlError(
-                .readFailed(
-                    read.consistency, received: 0, required: 1, hasData: false,
-                    failures: [coordination.view.local: .unknown]))
-        }
     }
 }

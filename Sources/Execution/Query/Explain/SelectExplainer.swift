@@ -99,6 +99,8 @@ struct SelectExplainer {
             ? CandidateSearch(reader: reader, read: read, plan: plan, context: context, choices: choices).firstLookups
             : IndexedRead(reader, read, plan, choices, context).firstLookups
         let used = Set(lookups)
+        read.readsMatchesOnReplicas =
+            !plan.isRanked && IndexedRead(reader, read, plan, choices, context).readsOnReplicas
         func add(_ conjuncts: IndexChoices, at depth: Int) {
             if conjuncts.count > 1 { explanation.add(.init(depth: depth, name: "Intersect indexes")) }
             let depth: Int = conjuncts.count > 1 ? depth + 1 : depth
@@ -167,6 +169,10 @@ struct SelectExplainer {
         explanation.add(step)
         if case .range = first.partitions, plan.isScan || read.hasPassedOverIndex {
             try addPushdown(read, context, depth + 1, to: &explanation)
+        } else if read.readsMatchesOnReplicas,
+            try reader.proxy.placedParts(read.commands, plan, context.consistency) != nil
+        {
+            explanation.add(.init(depth: depth + 1, name: "On the replicas", detail: "the index search and its rows"))
         }
         try addReplicas(read, plan, context.consistency, depth + 1, to: &explanation)
     }

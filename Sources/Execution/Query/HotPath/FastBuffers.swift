@@ -20,6 +20,7 @@ final class FastBuffers {
     /// The cell paths of the current and the previous collection element.
     var paths = ByteWriter(capacity: 64)
     let batch = RowBatch()
+    private lazy var fragments = FragmentCursor([], limit: nil, isReversed: false)
     private var pages: PageWriter?
     /// A request, followed by its computed values.
     var extendedBody: ByteWriter = ByteWriter.unallocated()
@@ -55,6 +56,15 @@ final class FastBuffers {
         let newWriter = PageWriter(request, batch: batch)
         pages = newWriter
         return newWriter
+    }
+
+    /// Returns a cursor over a replica's page. It is valid until the next call.
+    func cursor(over page: ReadPage, isReversed: Bool, isLocal: Bool) -> ReadCursor {
+        // A large page gets buffers of its own, which are not kept.
+        let source: FragmentCursor =
+            page.fragments.count <= 32 << 10 ? fragments : FragmentCursor([], limit: nil, isReversed: false)
+        source.restart(page.fragments, isReversed: isReversed, isLocal: isLocal)
+        return ReadCursor(sources: [source], isReversed: isReversed)
     }
 
     /// Locates the bound and the computed values of a request.

@@ -125,7 +125,7 @@ extension HotPath {
         let isLeftOut: Bool = coordination.view.readsElsewhere(plan, at: level)
         guard plan.canCompareLocally(at: level), !isLeftOut else {
             guard plan.localPosition < 0 || isLeftOut else { return .notFast }
-            return ReplicaFetcher(hotPath: self).fetchRow(statement, request, plan, token, observer)
+            return PeerRead(self, statement, plan, observer).fetchRow(request, token)
         }
         let (group, alive) = (plan.readGroup(level), coordination.view.alive(of: plan))
         guard group.isMet(by: alive) else {

@@ -6,15 +6,13 @@ import Environment
 import Primitives
 import Storage
 
-/// Reads a page of one partition without a task. Either the local data is in memory, and is sufficient or is
-/// compared with other replicas' digests, or this node is not a replica (`FetchedRead`).
+/// Reads a page of one partition without a task: from this shard's memory if no other replica is needed, and otherwise
+/// from one replica's page, which the digests of others confirm (`PeerRead`).
 ///
 /// It never fails. Errors, long reads and warnings fall back to the general path, which repeats the read.
 extension HotPath {
     /// The number of `SelectRun.drive` calls without yielding: enough for 5,000 small rows, or 1,000 that need merging.
-    /// A read that also computes a digest gets a quarter of that, and at most `digestStepLimit` steps for the digest.
-    private static let sliceTurnLimit = (local: 8, compared: 2)
-    private static var digestStepLimit: Int { internalLimit(2_048, small: 8) }
+    private static var sliceTurnLimit: Int { 8 }
 
     @inline(never)
     func readSlice(
@@ -37,55 +35,59 @@ extension HotPath {
         if plan.localPosition < 0 || coordination.view.readsElsewhere(plan, at: level) {
             // A fetched page has the rows that an index would skip.
             guard plan.canFetch(at: level), !statement.hasIndex else { return .notFast }
-            return ReplicaFetcher(hotPath: self).fetchPage(statement, request, plan, command, page, observer)
+            return PeerRead(self, statement, plan, observer).fetchPage(request, command, page)
         }
+        guard isLocalRead else { return PeerRead(self, statement, plan, observer).comparePage(request, command, page) }
         lendRows(to: run)
         defer { reclaimRows(from: run) }
         run.restart(page, nowMicroseconds: time.wallMicroseconds)
         let cursor: ReadCursor = statement.store.cursor(command, selecting: run.selection(in: statement.store))
-        let turns: (local: Int, compared: Int) = HotPath.sliceTurnLimit
-        guard let hasMore = drive(run, cursor, request, turnLimit: isLocalRead ? turns.local : turns.compared) else {
-            cursor.abandon()
-            // Only a task loads several blocks at once.
-            if cursor.loadsSeveralBlocks { return .notFast }
-            // Repeating a long read would cost more than a task.
-            if cursor.needsDisk, store.loader.hasMissingBlock, run.rows.count < 64 << 10 { return .blocked }
-            statement.pages.recordMiss()
-            return .notFast
+        guard let hasMore = drive(run, cursor, request) else {
+            return giveUp(cursor, of: statement, byteCount: run.rows.count)
         }
         func reply(_ output: inout ByteWriter) { writeRows(of: run, statement, request, hasMore: hasMore, to: &output) }
         var outcome: FastOutcome = .replied
-        if !isLocalRead {
-            outcome = compare(run, of: statement, command, cursor.lastPosition, request, plan, observer, reply)
-        } else if store.isDurable(cursor.lastPosition) {
+        if store.isDurable(cursor.lastPosition) {
             reply(&output)
         } else {
             outcome = replyWhenDurable(cursor.lastPosition, request, plan, observer, reply)
+            if case .notFast = outcome { return giveUp(cursor, of: statement, byteCount: .max) }
         }
-        if case .notFast = outcome {
-            cursor.abandon()
-            statement.pages.recordMiss()
-        } else {
-            statement.pages.recordHit()
-            cursor.recordCompletion(rows: run.rowCount, tombstones: run.tombstoneCount)
-        }
+        statement.pages.recordHit()
+        cursor.recordCompletion(rows: run.rowCount, tombstones: run.tombstoneCount)
         return outcome
+    }
+
+    /// Ends a read that cannot be answered now.
+    ///
+    /// - Parameter byteCount: how much it has read.
+    @inline(never)
+    func giveUp(_ cursor: ReadCursor, of statement: FastStatement, byteCount: Int) -> FastOutcome {
+        cursor.abandon()
+        // Only a task loads several blocks at once.
+        if cursor.loadsSeveralBlocks { return .notFast }
+        // Repeating a long read would cost more than a task.
+        if cursor.needsDisk, store.loader.hasMissingBlock, byteCount < 64 << 10 { return .blocked }
+        statement.pages.recordMiss()
+        return .notFast
     }
 
     /// Evaluates which rows a request reads, and the limits of its page. Its keys must be in the buffers.
     private func bindSlice(_ statement: FastStatement, _ request: FastRequest, _ token: Token) throws -> (
         ReadCommand, PageOptions
     )? {
-        guard let read = statement.read, let limit = limit(of: read) else { return nil }
+        guard let read = statement.read, let limit = limit(read.limit),
+            let perPartitionLimit = self.limit(read.perPartitionLimit)
+        else { return nil }
         let (plan, key): (SelectPlan, [UInt8]) = (read.plan, buffers.key.array())
-        var page: PageOptions = PageOptions(limit: limit, pageSize: Int(request.parameters.pageSize))
+        var page: PageOptions = PageOptions(
+            limit: limit, pageSize: Int(request.parameters.pageSize), perPartitionLimit: perPartitionLimit)
         if read.evaluatesValues || !read.keys.isOneSlice {
             buffers.copyValues(0..<statement.markerCount, nowMicroseconds: time.wallMicroseconds)
         }
         defer { countEvaluation() }
         if read.evaluatesValues {
             page.values = buffers.bindings.values
-            page.perPartitionLimit = try SelectRead.limit(plan.perPartitionLimit, buffers.bindings)
             for filter in plan.restrictions.filters { try filter.checkValues(buffers.bindings) }
         }
         var slices: [ClusteringSlice] =
@@ -103,7 +105,8 @@ extension HotPath {
         var command: ReadCommand = ReadCommand(
             partitions: .one(token: token, key: key), slices: slices, isReversed: plan.isReversed,
             columns: statement.fetchedColumnIDs)
-        command.expectPage(rowCount: pageSize > 0 ? min(limit, pageSize) : limit)
+        command.expectPage(
+            rowCount: min(limit, pageSize > 0 ? pageSize : .max, plan.returnsEveryRow ? perPartitionLimit : .max))
         return (command, page)
     }
 
@@ -120,17 +123,15 @@ extension HotPath {
     /// Writes the response from a replica's page. Returns false if that page does not cover the client's page.
     func respond(
         _ page: ReadPage, _ statement: FastStatement, _ request: FastRequest, _ options: PageOptions,
-        nowMicroseconds: Int64, into output: inout ByteWriter
+        nowMicroseconds: Int64, isLocal: Bool, into output: inout ByteWriter
     ) -> Bool {
         guard let run = statement.run, !page.isDigest else { return false }
         lendRows(to: run)
         defer { reclaimRows(from: run) }
         run.restart(options, nowMicroseconds: nowMicroseconds)
         run.tombstones.add(page.omitted.tombstoneCount)
-        let cursor: ReadCursor = MergedPage(pages: [page], covered: nil).cursor(isReversed: run.plan.isReversed)
-        guard let hasMore = drive(run, cursor, request, turnLimit: HotPath.sliceTurnLimit.local) else {
-            return false
-        }
+        let cursor: ReadCursor = buffers.cursor(over: page, isReversed: run.plan.isReversed, isLocal: isLocal)
+        guard let hasMore = drive(run, cursor, request) else { return false }
         if let last = page.covered?.clustering {
             guard run.hasStoppedAtLastRow, last.elementsEqual(run.last.clustering.unsafeBytes) else { return false }
         }
@@ -155,9 +156,9 @@ extension HotPath {
     }
 
     /// Fills the page. Returns whether another page may follow, or nil if the read needs the general path.
-    private func drive(_ run: SelectRun, _ cursor: ReadCursor, _ request: FastRequest, turnLimit: Int) -> Bool? {
+    private func drive(_ run: SelectRun, _ cursor: ReadCursor, _ request: FastRequest) -> Bool? {
         defer { turnStepCount &+= run.rowCount / 4 &+ run.rows.count >> 10 &+ run.tombstoneCount }
-        for turn in 1...turnLimit {
+        for turn in 1...HotPath.sliceTurnLimit {
             guard let progress = try? run.drive(cursor), isBelowTombstoneWarning(run.tombstoneCount, request),
                 mayRespond(byteCount: run.rows.count, request), !node.costlyReads.lacksFiltering(of: run, progress),
                 run.rejectedRowCount == 0 || !AccessEstimate.prefersSearch(to: run, afterTurn: turn)
@@ -172,55 +173,9 @@ extension HotPath {
         return nil
     }
 
-    /// Holds back the response until other replicas' digests match for the rows that the run has read.
-    @inline(never)
-    private func compare(
-        _ run: SelectRun, of statement: FastStatement, _ command: ReadCommand, _ position: LogPosition,
-        _ request: FastRequest, _ plan: ReplicaPlan, _ observer: any FastObserver, _ reply: (inout ByteWriter) -> Void
-    ) -> FastOutcome {
-        let (group, alive) = (plan.readGroup(request.parameters.consistency), coordination.view.alive(of: plan))
-        guard group.isMet(by: alive), store.log.failure == nil else { return .notFast }
-        let hasStopped: Bool = run.hasStoppedAtLastRow
-        var pageRequest = PageRequest(
-            table: statement.table.definition.id, command: command, nowSeconds: run.now,
-            graceStart: statement.table.definition.options.graceStart(at: run.now),
-            rowLimit: hasStopped
-                ? run.rowCount
-                : run.plan.returnsEveryRow && run.plan.perPartitionLimit == nil
-                    ? max(1, run.rowCount) + 1 : SelectRun.maximumInnerPageSize, isDigest: true,
-            tombstoneLimit: run.tombstoneLimit.remaining(after: 0))
-        // With a column filter, replicas may stop at different SSTables, and their digests would differ.
-        pageRequest.command.columns = nil
-        pageRequest.omitsDeadRows = coordination.view.messages.formats >= .liveRows
-        let (writer, cursor) = (
-            buffers.pageWriter(for: pageRequest),
-            statement.store.unmeteredCursor(pageRequest.command(for: statement.store))
-        )
-        let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepLimit: HotPath.digestStepLimit)
-        turnStepCount &+= writer.stepCount
-        guard progress == .finished, !writer.hasTooManyTombstones else { return .notFast }
-        let page: ReadPage = writer.page()
-        // The digest must cover the returned rows. It does not if they are large, or if some rows are hidden.
-        if let covered = page.covered {
-            guard hasStopped, covered.clustering?.elementsEqual(run.last.clustering.unsafeBytes) == true else {
-                return .notFast
-            }
-        }
-        guard let pending = coordination.rowReads.take() else { return .notFast }
-        reply(&pending.reply)
-        if request.partCount == 0 { pending.request.write(request.body) }
-        let parameters = RowReads.Parameters(
-            table: pageRequest.table, token: command.partitions.start.token, group: group,
-            speculation: statement.speculation, slot: statement.slot,
-            timeoutMilliseconds: readMilliseconds(for: request))
-        coordination.rowReads.begin(
-            pending, parameters, plan, pageRequest, page, position: max(position, cursor.lastPosition), alive: alive,
-            observer: observer, tag: request.tag)
-        return .pending
-    }
-
-    func limit(of read: FastRead) -> Int? {
-        guard let source = read.limit else { return Int(Int32.max) }
+    /// Returns nil if the value is not a valid limit.
+    func limit(_ source: FastSource?) -> Int? {
+        guard let source else { return Int(Int32.max) }
         let limit: Int32? = try? buffers.withBytes(of: source) { bytes in
             bytes.byteCount == 4 ? Int32(bigEndian: unsafe bytes.unsafeLoadUnaligned(as: Int32.self)) : 0
         }

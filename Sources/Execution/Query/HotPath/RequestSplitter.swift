@@ -23,6 +23,9 @@ package final class SplitWrite: Sendable {
 
     package var partCount: Int { isLogged ? 1 : batch.workItems.count }
 
+    /// Empty unless they were asked for.
+    package var statements: [PreparedStatement] { batch.statements }
+
     /// The table of each partition.
     package var tables: [TableDefinition] { batch.workItems.map { $0.table.definition } }
 
@@ -61,7 +64,7 @@ package struct RequestSplitter {
             ?? statement.write?.plan.restrictions.partitionKeys(statement.table, hotPath.buffers.bindings)
         guard let keys, (1...RequestSplitter.partLimit).contains(keys.count) else { return nil }
         if let read = statement.read,
-            hotPath.limit(of: read) ?? 0 < keys.count || hotPath.isCongested
+            hotPath.limit(read.limit) ?? 0 < keys.count || hotPath.isCongested
                 || statement.splitReads.count >= statement.splitReads.limit
                 || keys.count > 1 && keys.count * statement.store.expectedRowByteCount > 256 << 10
         {
@@ -93,7 +96,7 @@ package struct RequestSplitter {
             parts?.reduce(0) { $0 + Int(UInt32(bigEndian: $1.loadUnaligned(fromByteOffset: 12, as: UInt32.self))) } ?? 0
         guard let parts, request.parameters.pageSize <= 0 || rowCount < request.parameters.pageSize,
             (try? hotPath.buffers.locate(request, statement)) != nil,
-            let limit = statement.read.flatMap(hotPath.limit(of:)),
+            let limit = statement.read.flatMap({ hotPath.limit($0.limit) }),
             rowCount <= limit
         else {
             statement.splits.recordMiss()
@@ -133,8 +136,11 @@ package struct RequestSplitter {
     }
 
     /// Returns nil if a batch needs the general path, which also words its warnings.
+    ///
+    /// - Parameter textByteLimit: if set, the write lists its statements, whose texts may have this size in all.
     package func splitBatch(
-        _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ login: Login?
+        _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ login: Login?,
+        textByteLimit: Int? = nil
     ) -> SplitWrite? {
         guard !executor.hasGuardrails, request.statementCount <= RequestSplitter.partLimit,
             request.type != .logged || executor.admitsLargeWrite(at: request.parameters.consistency),
@@ -148,7 +154,8 @@ package struct RequestSplitter {
         guard
             let batch = SimpleBatch.encoding(
                 request, body, version, clientTimestamp: timestamp == QueryParameters.noTimestamp ? nil : timestamp,
-                login, listsStatements: false, on: executor),
+                login, listsStatements: textByteLimit != nil, on: executor),
+            batch.statements.reduce(0, { $0 + $1.text.utf8.count }) <= textByteLimit ?? 0,
             case let count = batch.workItems.count,
             let write = split(batch, request.parameters.consistency, isLogged: kind == .logged && count > 1),
             count == 1

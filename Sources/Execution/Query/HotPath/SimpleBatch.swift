@@ -30,7 +30,7 @@ package struct SimpleBatch: Sendable {
 
     /// Returns nil if a statement is not simple, or on any error.
     ///
-    /// - Parameter listsStatements: whether to fill `statements`, which only the general path needs.
+    /// - Parameter listsStatements: whether to fill `statements`, which only the general path and the audit log need.
     static func encoding(
         _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, clientTimestamp: Int64?,
         _ login: Login?, listsStatements: Bool, on executor: ShardExecutor

@@ -5,6 +5,7 @@ final class FastRead: Sendable {
     let plan: SelectPlan
     let keys: FastKeys
     let limit: FastSource?
+    let perPartitionLimit: FastSource?
     let computed: ComputedValues
     /// Whether `SelectRun` needs the bound values, for filters or selectors.
     let evaluatesValues: Bool
@@ -29,13 +30,13 @@ final class FastRead: Sendable {
         let table: CompiledTable = plan.table
         let selectors: [CompiledSelector] = plan.outputs.map(\.selector) + plan.aggregates.compactMap(\.argument)
         let keys: FastKeys = FastKeys(plan.restrictions, table, &computed)
-        let evaluatesValues: Bool =
-            !plan.restrictions.filters.isEmpty || plan.perPartitionLimit != nil
-            || selectors.contains(where: \.mayUseMarkers)
+        let evaluatesValues: Bool = !plan.restrictions.filters.isEmpty || selectors.contains(where: \.mayUseMarkers)
+        self.perPartitionLimit = plan.perPartitionLimit.map { computed.source(of: $0) }
         self.limit = plan.limit.map { computed.source(of: $0) }
         (self.plan, self.keys, self.computed, self.evaluatesValues) = (plan, keys, computed, evaluatesValues)
         self.isOneRow =
             keys.isOneSlice && keys.clustering.count == table.clustering.count && plan.limit == nil
+            && plan.perPartitionLimit == nil
             && plan.returnsEveryRow && !evaluatesValues && plan.hasPlainRows
     }
 

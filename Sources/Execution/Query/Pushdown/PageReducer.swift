@@ -159,7 +159,7 @@ final class PageReducer: PageReduction {
             summary.rejectedRowCount &+= 1
             return
         }
-        try group?.add(run.position, run.bindings)
+        try group?.add(rowOf: run)
         noteFolded(run.held.key, clustering)
     }
 

@@ -22,15 +22,15 @@ struct PushedStatement {
     private static var maximumByteCount: Int { 2 << 10 }
 
     /// Returns nil if a replica could leave out no rows for this run.
-    init?(_ statement: PreparedStatement, for run: SelectRun, in catalog: Catalog) {
+    init?(_ statement: PreparedStatement, for run: SelectRun, in catalog: Catalog, onlyFilters: Bool = false) {
         guard let plan = statement.pushablePlan, plan === run.plan || plan.masked === run.plan,
             statement.isValid(in: catalog)
         else { return nil }
         // Masks change the arguments of aggregates, but not what filters see.
-        aggregates = plan === run.plan && run.group?.isMergeable == true
+        aggregates = !onlyFilters && plan === run.plan && run.group?.isMergeable == true
         (schemaEpoch, keyspace, text, values) = (catalog.epoch, statement.keyspace, statement.text, run.bindings.values)
         let returnsEachMatch: Bool = !plan.isAggregate && !plan.sortsRows && plan.perPartitionLimit == nil
-        matchLimit = returnsEachMatch ? max(1, run.missingRowCount) : .max
+        matchLimit = returnsEachMatch && !onlyFilters ? max(1, run.missingRowCount) : .max
         let byteCount: Int = values.reduce(statement.text.utf8.count) { $0 + 4 + ($1.bytes?.count ?? 0) }
         guard aggregates || !plan.restrictions.filters.isEmpty, byteCount <= PushedStatement.maximumByteCount else {
             return nil

@@ -1,7 +1,6 @@
 import CQL
 import Coordination
 import DataModel
-import Environment
 import Primitives
 import Storage
 
@@ -46,31 +45,30 @@ extension SelectRun {
 }
 
 extension SelectRead {
-    /// Consumes a page from the replicas. Returns true if the page of the result is full.
+    /// Consumes a page from the replicas. Returns true if no more rows are needed.
     ///
     /// - Parameter endsInside: whether the page ends inside a partition that a later one continues.
-    func drive(_ run: SelectRun, _ page: MergedPage, on loop: any Loop, endsInside: Bool) async throws -> Bool {
+    func drive(_ run: SelectRun, _ page: MergedPage, endsInside: Bool) async throws -> Bool {
         let isReversed: Bool = run.plan.isReversed
         guard let summary = page.summary else {
-            return try await drive(run, page.cursor(isReversed: isReversed), on: loop, endsInside: endsInside)
+            return try await drive(run, page.cursor(isReversed: isReversed), endsInside: endsInside)
         }
         var (start, share): (Int, Double) = (0, 0)
         defer { run.count(summary, share: share) }
         for fold in summary.folds {
             let rows: ReadCursor = page.cursor(from: start, to: fold.offset, isReversed: isReversed)
-            if try await drive(run, rows, on: loop, endsInside: true) { return true }
-            if run.isDone { return false }
+            if try await drive(run, rows, endsInside: true) { return true }
             try run.merge(fold: fold.state)
             start = fold.offset
             share += 1 / Double(summary.folds.count)
         }
         let rest: ReadCursor = page.cursor(from: start, to: nil, isReversed: isReversed)
-        let isFull: Bool = try await drive(run, rest, on: loop, endsInside: endsInside)
-        if summary.end != nil || !isFull && !run.isDone { share = 1 }
+        let isSatisfied: Bool = try await drive(run, rest, endsInside: endsInside)
+        if summary.end != nil || !isSatisfied { share = 1 }
         // The page may end in a later partition, of which the replica has kept no row.
-        if !isFull, run.isInsidePartition, page.covered?.key.withUnsafeBytes(run.held.hasKey) == false {
+        if !isSatisfied, run.isInsidePartition, page.covered?.key.withUnsafeBytes(run.held.hasKey) == false {
             try run.leavePartition()
         }
-        return isFull
+        return isSatisfied
     }
 }

@@ -1,3 +1,4 @@
+import Coordination
 import DataModel
 import Environment
 import Primitives

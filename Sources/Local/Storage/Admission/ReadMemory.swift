@@ -22,7 +22,7 @@ package final class ReadMemory: Sendable {
     @inlinable package static var smallByteCount: Int { 2_048 }
 
     /// What a read may hold without a reservation.
-    static var smallReadByteCount: Int { 64 << 10 }
+    package static var smallReadByteCount: Int { 64 << 10 }
 
     package init(limit: Int, resultLimit: Int) {
         self.limit = limit

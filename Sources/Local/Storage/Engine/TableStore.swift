@@ -69,7 +69,7 @@ public final class TableStore: @unchecked Sendable {
     /// The IDs of the single-cell regular columns, ascending. A read of only these columns may stop early.
     private(set) var simpleColumns: [UInt16] = []
     /// Nil before format 16, because earlier releases hash them.
-    private(set) var droppedCells: DroppedCells?
+    package private(set) var droppedCells: DroppedCells?
     /// Set by the replica when the schema changes. Hot: once per write.
     public var writeStages: WriteStages = []
     /// Whether this is a materialized view that some node may not have built yet.

@@ -122,7 +122,8 @@ public final class ReadCursor {
         self.meter = meter
         self.dead = dead
         self.cursors = sources
-        self.sources = Array(repeating: Source(), count: sources.count)
+        // `Array(repeating:count:)` allocates through generic code, which costs twice as much.
+        self.sources = sources.map { _ in Source() }
         self.isReversed = isReversed
         let capacity: Int = sources.count + (later?.remainingCount ?? 0)
         self.indexMemory = .allocate(capacity: 2 * capacity)

@@ -28,9 +28,9 @@ import Testing
     @Test func answersAreJoinedAsFarAsAllHaveLooked() {
         for isInOrder in [true, false] {
             let collector = Self.collector(isInOrder: isInOrder)
-            collector.receive(0, .places([Self.rowKey(1), Self.rowKey(3)], isComplete: false))
+            collector.receive(0, SearchAnswer(.places([Self.rowKey(1), Self.rowKey(3)], isComplete: false)))
             #expect(collector.end == nil)
-            collector.receive(1, .places([Self.rowKey(2), Self.rowKey(9)], isComplete: true))
+            collector.receive(1, SearchAnswer(.places([Self.rowKey(2), Self.rowKey(9)], isComplete: true)))
             let wanted: [Int64] = isInOrder ? [1, 2, 3] : [1, 2, 3, 9]
             #expect(collector.response == .places(wanted.map { Self.rowKey($0) }, isComplete: false))
         }
@@ -51,23 +51,23 @@ import Testing
         let collector = Self.collector(spare: [2], isInOrder: true)
         var asked: [Int] = []
         collector.sendRequest = { asked.append($0) }
-        collector.receive(0, .places([Self.rowKey(1)], isComplete: true))
-        collector.receive(1, .notReady)
+        collector.receive(0, SearchAnswer(.places([Self.rowKey(1)], isComplete: true)))
+        collector.receive(1, SearchAnswer(.notReady))
         #expect(collector.end == nil && asked == [2])
-        collector.receive(2, .places([], isComplete: true))
+        collector.receive(2, SearchAnswer(.places([], isComplete: true)))
         #expect(collector.response == .places([Self.rowKey(1)], isComplete: true))
         #expect(collector.unready == [1])
         // Whoever was asked instead is gone: the table can still be read.
         let instead = Self.collector(spare: [2], isInOrder: true)
-        instead.receive(0, .places([], isComplete: true))
-        instead.receive(1, .notReady)
+        instead.receive(0, SearchAnswer(.places([], isComplete: true)))
+        instead.receive(1, SearchAnswer(.notReady))
         instead.fail(2, .nodeDown)
         if case .met? = instead.end {} else { Issue.record("two of three have answered") }
         #expect(instead.response == .notReady)
         // Nobody else is left.
         let last = Self.collector(isInOrder: true)
-        last.receive(0, .notReady)
-        last.receive(1, .places([], isComplete: true))
+        last.receive(0, SearchAnswer(.notReady))
+        last.receive(1, SearchAnswer(.places([], isComplete: true)))
         #expect(last.end != nil)
         if case .places = last.response { Issue.record("what one replica has not looked at is not known") }
     }

@@ -218,7 +218,7 @@ import Testing
             PageRequest(
                 table: PageTests.table, command: command, nowSeconds: 100, graceStart: graceStart, rowLimit: rowLimit))
         let source = memtable.makeCursor(command)
-        try await writer.fill(from: ReadCursor(sources: [source], isReversed: command.isReversed))
+        try await CursorRead(ReadCursor(sources: [source], isReversed: command.isReversed), into: writer).drain()
         return writer.page()
     }
 

@@ -106,6 +106,59 @@ import Testing
         }
     }
 
+    @Test func aReplicaComparesALargePageOnTheHotPath() throws {
+        let cluster = try ClusterUnderTest(
+            formats: .newest, "CREATE TABLE ks.t (k int, c int, v text, PRIMARY KEY (k, c))")
+        let rows = (0..<400).map(String.init)
+        try cluster.run(
+            "UPDATE t SET v = '\(String(repeating: "v", count: 1_000))' WHERE k = 0 AND c IN (\(rows.joined(separator: ", ")))",
+            .all)
+        #expect(try hotRows("SELECT c FROM t WHERE k = 0", cluster, .quorum).map { texts($0.rows) } == rows)
+    }
+
+    @Test func eachMatchOfAnIndexIsSentOnceAndOnlyIfItPassesTheFilter() throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, formats: .newest, "CREATE TABLE ks.t (k int PRIMARY KEY, tag int, n int, v text)",
+            "CREATE INDEX ON t (tag)")
+        let value = String(repeating: "v", count: 5_000)
+        for key in 0..<90 { try cluster.run("UPDATE t SET tag = 1, n = \(key), v = '\(value)' WHERE k = \(key)", .all) }
+        for level in [Consistency.one, .quorum, .all] {
+            for (text, rowCount, sentCount) in [
+                ("SELECT v FROM t WHERE tag = 1", 90, 90), ("SELECT n FROM t WHERE tag = 1", 90, 0),
+                ("SELECT v FROM t WHERE tag = 1 AND n = 7 ALLOW FILTERING", 1, 1),
+            ] {
+                let (rows, byteCount) = try measured(cluster) { try cluster.rows(text, level) }
+                #expect(rows.count == rowCount)
+                #expect(byteCount <= sentCount * 5_000 + 90 * 300, "\(level): \(text)")
+            }
+        }
+    }
+
+    @Test func anIndexOfWidePartitionsSendsOnlyTheRowsThatAreNeeded() throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, formats: .newest, "CREATE TABLE ks.t (k int, c int, tag int, v text, PRIMARY KEY (k, c))",
+            "CREATE INDEX ON t (tag)")
+        let (value, rows) = (String(repeating: "v", count: 10_000), (0..<90).map(String.init))
+        for key in 0..<2 {
+            try cluster.run(
+                "UPDATE t SET tag = \(key), v = '\(value)' WHERE k = \(key) AND c IN (\(rows.joined(separator: ", ")))",
+                .all)
+        }
+        try cluster.flush()
+        // All entries of tag 1 but one become stale.
+        try cluster.run("UPDATE t SET tag = 2 WHERE k = 1 AND c IN (\(rows.dropLast().joined(separator: ", ")))", .all)
+        for node in 0..<6 {
+            for text in [
+                "SELECT v FROM t WHERE k = 0 AND tag = 0 LIMIT 1", "SELECT v FROM t WHERE tag = 0 LIMIT 1",
+                "SELECT count(v) FROM t WHERE tag = 0", "SELECT v FROM t WHERE tag = 1",
+            ] {
+                let (found, byteCount) = try measured(cluster) { try cluster.rows(text, on: node) }
+                #expect(found.count == 1)
+                #expect(byteCount <= 40_000, "node \(node): \(text)")
+            }
+        }
+    }
+
     @Test func aLimitOfEachPartitionDoesNotShrinkThePagesAfterAMatch() throws {
         let cluster = try ClusterUnderTest(
             nodes: 2, replication: ClusterUnderTest.simple(1), formats: .newest,
@@ -173,12 +226,13 @@ import Testing
         }
     }
 
-    private func query(_ random: inout SeededGenerator) -> String {
+    private func query(_ random: inout SeededGenerator, isIndexed: Bool) -> String {
         func pick(_ choices: String...) -> String { choices[random.below(choices.count)] }
         let value = random.below(10)
-        let place = pick("", "", "k = \(value)", "k IN (1, 2, \(value + 3))")
+        let place = pick("", "", "k = \(value)", isIndexed ? "" : "k IN (1, 2, \(value + 3))")
         let filter = pick(
-            "", "", "a = \(value)", "a > \(value) AND b < 5", "s = \(value)", "s > 3", "m CONTAINS \(value)", "c > 40",
+            isIndexed ? "b = \(value)" : "", isIndexed ? "a = \(value) AND d > 0.5" : "", "a = \(value)",
+            "a > \(value) AND b < 5", "s = \(value)", "s > 3", "m CONTAINS \(value)", "c > 40",
             "b IN (1, \(value))")
         let aggregates = pick("count(*)", "k, g, c, count(*), s", "sum(a), avg(b), min(d), max(d), count(s), max(c)")
         let (selectors, grouping) = [
@@ -186,19 +240,22 @@ import Testing
             (aggregates, pick(" GROUP BY k", " GROUP BY k, g")), ("k, g, a", " GROUP BY k, g"),
         ][random.below(4)]
         let conditions = [place, filter].filter { !$0.isEmpty }.joined(separator: " AND ")
-        let order = place.hasPrefix("k =") && random.oneIn(3) ? " ORDER BY g DESC, c DESC" : ""
+        let order = place.hasPrefix("k =") && !isIndexed && random.oneIn(3) ? " ORDER BY g DESC, c DESC" : ""
         let perPartition = selectors != aggregates || !grouping.isEmpty ? pick("", "", " PER PARTITION LIMIT 2") : ""
         return "SELECT \(selectors) FROM t \(conditions.isEmpty ? "" : "WHERE ")\(conditions)\(grouping)\(order)"
             + "\(perPartition)\(pick("", "", " LIMIT \(1 + value)")) ALLOW FILTERING"
     }
 
     /// Returns the statements whose results differ, and the share of the bytes that pushdown still sends.
-    private func differences(seed: UInt64) throws -> (statements: [String], share: Double) {
+    private func differences(seed: UInt64, isIndexed: Bool = false) throws -> (statements: [String], share: Double) {
         let table =
             "CREATE TABLE ks.t (k int, g int, c int, a int, b bigint, d decimal, m set<int>, s int STATIC, "
             + "PRIMARY KEY (k, g, c))"
         let clusters = try [FormatVersion.newest, .indexFilters].map {
             try ClusterUnderTest(nodes: 5, seed: seed, formats: $0, table)
+        }
+        for cluster in clusters {
+            for column in isIndexed ? ["a", "b", "m", "s"] : [] { try cluster.change("CREATE INDEX ON t (\(column))") }
         }
         var random = SeededGenerator(seed: seed)
         var (statements, byteCounts) = ([String](), [0, 0])
@@ -212,7 +269,7 @@ import Testing
                 if step % 60 == 0 { try cluster.flush() }
             }
             guard step > 110 else { continue }
-            let (select, size) = (query(&random), [-1, 7, 100][random.below(3)])
+            let (select, size) = (query(&random, isIndexed: isIndexed), [-1, 7, 100][random.below(3)])
             // The first read meets the differences. It repairs them, so that the second is answered by pushdown.
             for _ in 0..<2 {
                 let results = try clusters.map { cluster in
@@ -231,18 +288,26 @@ import Testing
         #expect(share < 0.9)
     }
 
+    @Test(arguments: seeds(2, long: 30)) func indexMatchesAreThoseThatAreReadByKey(seed: UInt64) throws {
+        #expect(try differences(seed: seed, isIndexed: true).statements == [])
+    }
+
     #if PLANTS
     @Test(.enabled(if: isAlone), arguments: seeds(2, long: 10, from: 100))
     func resultsAreThoseOfWholeRowsUnderSwitches(seed: UInt64) throws {
         TestSwitches.hasSmallLimits = true
         defer { TestSwitches.hasSmallLimits = false }
-        #expect(try differences(seed: seed).statements == [])
+        #expect(try differences(seed: seed, isIndexed: seed % 2 == 1).statements == [])
     }
 
-    @Test(.enabled(if: isAlone)) func everyPlantedBugOfPushdownIsFound() throws {
-        InjectedBug.active = .trustReducedPage
+    @Test(.enabled(if: isAlone), arguments: [InjectedBug.trustReducedPage, .trustMatchedRows])
+    func everyPlantedBugOfPushdownIsFound(plant: InjectedBug) throws {
+        InjectedBug.active = plant
         defer { InjectedBug.active = nil }
-        #expect(try seeds(10).contains { try !differences(seed: $0).statements.isEmpty })
+        #expect(
+            try seeds(10).contains {
+                try !differences(seed: $0, isIndexed: plant == .trustMatchedRows).statements.isEmpty
+            })
     }
     #endif
 

@@ -47,6 +47,60 @@ import Testing
         }
     }
 
+    @Test(arguments: [1, 16]) func replicasSendTheirMatchesWithTheSearchUnlessTheyDiffer(shards: Int) throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, shards: shards, formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int, w int)",
+            "CREATE INDEX ON t (v)", "ALTER TABLE t WITH read_repair = 'NONE'")
+        for key in 0..<200 { try cluster.run("INSERT INTO t (k, v, w) VALUES (\(key), \(key % 10), 0)", .all) }
+        let (text, inOrder) = (
+            "SELECT k, w FROM t WHERE v = 1", try cluster.rows("SELECT k FROM t").compactMap { Int($0) }
+        )
+        let matches = inOrder.filter { $0 % 10 == 1 }
+        for level in [Consistency.one, .quorum, .all] {
+            let (rows, count) = try roundTrips(text, level, cluster)
+            #expect(rows == matches.map { "\($0) | 0" })
+            #expect(count == 1, "\(level)")
+        }
+        // One replica has a newer column of one match, no longer matches another, and alone matches a third row.
+        let added = try #require(inOrder.first { $0 % 10 != 1 })
+        for (key, change) in [(matches[3], "w = 1"), (matches[9], "v = 2"), (added, "v = 1")] {
+            let node = try #require(
+                try (0..<6).first { try !cluster.own("SELECT k FROM t WHERE k = \(key)", $0).isEmpty })
+            try cluster.alone(node) { try $0.run("UPDATE t SET \(change) WHERE k = \(key)", on: node, .one) }
+        }
+        let (rows, count) = try roundTrips(text, .all, cluster)
+        let expected = inOrder.filter { $0 == added || $0 % 10 == 1 && $0 != matches[9] }
+        #expect(rows == expected.map { "\($0) | \($0 == matches[3] ? 1 : 0)" })
+        #expect(count <= 3)
+        let trace = try cluster.rows("EXPLAIN ANALYZE \(text)", .all)
+        #expect(trace.contains { $0.contains("On the replicas") })
+        #expect(trace.contains { $0.contains("The replicas have read 18 of the matches") })
+    }
+
+    @Test func aSlowDiskDoesNotHoldUpASearchForAllItsRows() throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, shards: 1, formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int, w text)",
+            "CREATE INDEX ON t (v)")
+        for key in 0..<90 {
+            try cluster.run(
+                "INSERT INTO t (k, v, w) VALUES (\(key), 1, '\(String(repeating: "w", count: 5_000))')", .all)
+        }
+        try cluster.flush()
+        // A restart empties the caches.
+        for index in cluster.nodes.indices {
+            cluster.kill(index)
+            try cluster.restart(index)
+        }
+        for machine in cluster.machines {
+            machine.disk.faults.cacheMissProbability = 1
+            machine.disk.faults.latency = SimulatedLatency(minimum: .milliseconds(40), maximum: .milliseconds(40))
+        }
+        let start = cluster.world.nowNanoseconds
+        #expect(try cluster.rows("SELECT k FROM t WHERE v = 1").count == 90)
+        // A replica's 45 blocks, one after another, take 1.8 s.
+        #expect((80..<1_200).contains((cluster.world.nowNanoseconds - start) / 1_000_000))
+    }
+
     @Test func rowsThatOverflowTheSharedRequestsAreReadLater() throws {
         let cluster = try ClusterUnderTest(nodes: 6, formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v text)")
         let values = (0..<300).map { String(repeating: "v", count: $0 > 40 && $0 % 10 == 0 ? 200_000 : 1) }
