@@ -19,10 +19,9 @@ struct RequestWatch {
     func begin(_ statement: FastStatement, _ request: FastRequest) -> Bool {
         var audit: AuditTemplate?
         if session.sessions.auditsRequests {
-            // A client that reuses the ID of an open stream must not get two requests audited as one.
-            guard session.statements.audit?.isFull == false, session.watched.pending[request.tag] == nil,
-                statement.prepared.text.utf8.count <= AuditTemplate.textByteLimit
-            else { return false }
+            guard canAudit(request.tag), statement.prepared.text.utf8.count <= AuditTemplate.textByteLimit else {
+                return false
+            }
             audit = template(statement.prepared, request)
         }
         session.watched.begin(
@@ -32,13 +31,19 @@ struct RequestWatch {
         return true
     }
 
+    /// Only a task can wait for space in the queue. A client that reuses the ID of an open stream must not get two
+    /// requests audited as one.
+    func canAudit(_ tag: UInt64) -> Bool {
+        session.statements.audit?.isFull == false && session.watched.pending[tag] == nil
+    }
+
     /// Watches a batch whose parts have yet to run.
     func begin(_ batch: SplitWrite, _ request: FastRequest) {
         session.watched.begin(
             WatchedRequests.Entry(
                 tag: request.tag, statement: nil, startNanoseconds: session.clockNanoseconds,
                 deadlineNanoseconds: request.deadlineNanoseconds, audit: nil))
-        session.watched.batches[request.tag] = batch
+        session.watched.batches[request.tag] = (batch, batch.statements.map(template(ofPrepared:)))
         endStart()
     }
 
@@ -51,6 +56,7 @@ struct RequestWatch {
     @inline(never)
     @discardableResult
     func end(_ tag: RequestTag, _ failure: CQLError?) -> Bool {
+        if tag.isBatch { auditBatch(tag.bits, failure) }
         guard let entry = session.watched.remove(tag.bits) else { return true }
         guard !entry.isAbandoned else {
             endAbandoned()
@@ -86,17 +92,29 @@ struct RequestWatch {
         return session.time.monotonicNanoseconds + RequestWatch.graceNanoseconds < deadline
     }
 
+    /// Records a batch that is still watched, unless it has been abandoned.
+    @inline(never)
+    private func auditBatch(_ tag: UInt64, _ failure: CQLError?) {
+        guard session.watched.pending[tag]?.isAbandoned == false, let batch = session.watched.batches[tag] else {
+            return
+        }
+        session.statements.audit?.noteBatch(batch.audit, failure)
+    }
+
     private func audit(_ entry: WatchedRequests.Entry, _ failure: CQLError?) {
         if let template = entry.audit, let log = session.statements.audit { template.note(failure, in: log) }
     }
 
     private func template(_ statement: PreparedStatement, _ request: FastRequest) -> AuditTemplate {
+        guard RequestTag(bits: request.tag).isText else { return template(ofPrepared: statement) }
+        let length = Int(UInt32(bigEndian: request.body.loadUnaligned(as: UInt32.self)))
+        let text = String(decoding: request.body[4..<(4 + length)], as: UTF8.self)
+        return AuditTemplate(
+            statement, text: text, login: session.loginState.login, client: session.connection?.remoteAddress)
+    }
+
+    private func template(ofPrepared statement: PreparedStatement) -> AuditTemplate {
         let login: Login? = session.loginState.login
-        guard !RequestTag(bits: request.tag).isText else {
-            let length = Int(UInt32(bigEndian: request.body.loadUnaligned(as: UInt32.self)))
-            let text = String(decoding: request.body[4..<(4 + length)], as: UTF8.self)
-            return AuditTemplate(statement, text: text, login: login, client: session.connection?.remoteAddress)
-        }
         if let known = session.watched.templates.first(where: { $0.statement === statement && $0.login === login }) {
             return known
         }
@@ -128,9 +146,11 @@ struct RequestWatch {
         }
         for entry in overdue.sorted(by: { $0.tag < $1.tag }) {
             let tag = RequestTag(bits: entry.tag)
+            let batch: WatchedRequests.Batch? = session.watched.batches[entry.tag]
             let failure: CQLError =
                 entry.statement?.timeoutError(at: tag.consistency)
-                ?? session.watched.batches[entry.tag].map(session.executor.splitter.timeoutError(of:)) ?? tag.timeout
+                ?? batch.map { session.executor.splitter.timeoutError(of: $0.write) } ?? tag.timeout
+            auditBatch(entry.tag, failure)
             session.watched.abandon(entry.tag)
             // Otherwise abandoned requests would keep later ones in the queue beyond their own timeouts.
             session.inFlight.deferredCount += 1

@@ -34,19 +34,23 @@ struct SplitRequests {
     /// Returns false if the batch must take the general path.
     @inline(never)
     func batch(_ stream: Int16, _ body: UnsafeRawBufferPointer) -> Bool {
-        guard !session.inFlight.mustShed, !session.sessions.auditsRequests,
-            !session.replica.mayBeStale(at: session.clockNanoseconds),
-            let request = try? BatchRequest(decoding: body.bytes, version: session.version),
-            let write = session.executor.splitter.splitBatch(request, body, session.version, session.loginState.login)
+        guard !session.inFlight.mustShed, !session.replica.mayBeStale(at: session.clockNanoseconds),
+            let request = try? BatchRequest(decoding: body.bytes, version: session.version)
         else { return false }
         let tag: RequestTag = RequestTag(
             stream: stream, consistency: request.parameters.consistency, start: session.clockNanoseconds,
             statement: RequestTag.batchNumber)
+        let isAudited: Bool = session.sessions.auditsRequests
+        guard !isAudited || session.watch.canAudit(tag.bits),
+            let write = session.executor.splitter.splitBatch(
+                request, body, session.version, session.loginState.login,
+                textByteLimit: isAudited ? 4 * AuditTemplate.textByteLimit : nil)
+        else { return false }
         var whole: FastRequest = FastRequest(request.parameters, body: body, version: session.version, tag: tag.bits)
         if write.timeoutNanoseconds != .max {
             whole.deadlineNanoseconds = session.clockNanoseconds + write.timeoutNanoseconds
-            session.watch.begin(write, whole)
         }
+        if isAudited || whole.hasDeadline { session.watch.begin(write, whole) }
         start(write, whole)
         return true
     }

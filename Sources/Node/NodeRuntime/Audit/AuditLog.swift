@@ -1,5 +1,5 @@
 package import AdminProtocol
-import CQL
+package import CQL
 package import Environment
 import Logging
 import Primitives
@@ -70,17 +70,18 @@ package final class AuditLog: Sendable {
         var entry: AuditEntry = makeEntry(.requestFailure, role, request.client, request.text)
         if let failure {
             if request.kind == .batch {
-                entry.operation = ([request.text] + request.statements.map(\.text)).joined(separator: "; ")
+                entry.fail(failure, batch: request.statements, keyspace: keyspace)
+            } else {
+                entry.fail(
+                    failure,
+                    request.statements.first.map { AuditedStatement($0) }
+                        ?? AuditedStatement(text: request.text, keyspace: keyspace))
             }
-            let audited: [AuditedStatement] = request.statements.map { AuditedStatement($0) }
-            entry.fail(failure, audited.first ?? AuditedStatement(text: request.text, keyspace: keyspace))
-            // A filter on the first keyspace of a batch must not hide the others.
-            if Set(audited.map(\.keyspace)).count > 1 { (entry.keyspace, entry.scope) = (nil, nil) }
             return await write(entry)
         }
         if request.kind == .batch {
             entry.kind = .batch
-            entry.batch = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
+            entry.batch = makeBatchID()
             await write(entry)
         }
         for statement in request.statements {
@@ -92,6 +93,28 @@ package final class AuditLog: Sendable {
             await write(entry)
         }
     }
+
+    /// Records a BATCH message of the hot path, which has begun while the queue had space.
+    ///
+    /// - Parameter statements: one for each of its statements, all of the same client.
+    package func noteBatch(_ statements: [AuditTemplate], _ failure: CQLError?) {
+        guard let first = statements.first else { return }
+        var entry: AuditEntry = makeEntry(
+            .batch, first.login?.principal.role, first.client,
+            RunningRequest.batchText(statementCount: statements.count))
+        let id: UUID = makeBatchID()
+        if let failure {
+            entry.fail(failure, batch: statements.map(\.statement), keyspace: nil)
+        } else {
+            entry.batch = id
+        }
+        if options.filter.admits(entry) { write(admitted: entry) { node, _ in entry.line(host: node) } }
+        guard failure == nil else { return }
+        let batch: AuditTemplate.Batch = (id, Array(id.description.utf8))
+        for statement in statements { statement.noteSuccess(of: batch, in: self) }
+    }
+
+    private func makeBatchID() -> UUID { UUID.version4(high: host.entropy.next(), low: host.entropy.next()) }
 
     /// - Parameter reason: why the login failed.
     package func noteLogin(role: String, address: SocketAddress?, succeeded: Bool, reason: String? = nil) {
@@ -161,5 +184,14 @@ extension AuditEntry {
         keyspace = statement.keyspace
         scope = statement.scope
         reason = failure.message
+    }
+
+    /// - Parameter keyspace: the session's, for a batch of which no statement is known.
+    fileprivate mutating func fail(_ failure: CQLError, batch statements: [PreparedStatement], keyspace: String?) {
+        let audited: [AuditedStatement] = statements.map { AuditedStatement($0) }
+        fail(failure, audited.first ?? AuditedStatement(text: operation, keyspace: keyspace))
+        operation = ([operation] + statements.map(\.text)).joined(separator: "; ")
+        // A filter on the first keyspace of a batch must not hide the others.
+        if Set(audited.map(\.keyspace)).count > 1 { (self.keyspace, scope) = (nil, nil) }
     }
 }

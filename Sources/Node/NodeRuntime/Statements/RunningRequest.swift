@@ -41,6 +41,8 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
         self.arrivedNanoseconds = arrivedNanoseconds
     }
 
+    static func batchText(statementCount: Int) -> String { "BATCH of \(statementCount) statements" }
+
     package var displayText: String {
         String(decoding: StatementSecrets.redacted(text).utf8.prefix(RunningRequest.textByteCount), as: UTF8.self)
     }

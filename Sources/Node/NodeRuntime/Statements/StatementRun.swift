@@ -118,7 +118,7 @@ package struct StatementRun {
 
     package mutating func beginBatch(of statementCount: Int, _ options: RequestContext) -> Batch {
         let context: RequestContext = self.context(options)
-        running.text = "BATCH of \(statementCount) statements"
+        running.text = RunningRequest.batchText(statementCount: statementCount)
         describe("Execute batch of CQL3 queries", "", context)
         return Batch(context: context)
     }

@@ -214,6 +214,43 @@ import Testing
         }
     }
 
+    /// Tracing sends a batch to the general path, which must write the same entries.
+    @Test(arguments: [BatchType.logged, .unlogged]) func aBatchIsAuditedAsOnTheGeneralPath(type: BatchType) throws {
+        try NodeFixture.started(settings: Self.audited).run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            let insert = try await client.prepare(NodeFixture.insert + " USING TIMEOUT 300ms")
+            let statements = Self.rows.map { BatchedStatement(.prepared(insert.statementID), values: $0) }
+            var trails: [[JSONValue]] = []
+            for isTraced in [false, true] {
+                try await cluster.letTimePass(.seconds(1))
+                let (skipped, before) = (
+                    try await AuditTrail.entries(of: cluster.node).count, try await Self.generalCount(cluster)
+                )
+                for seconds in [0, 0, 1] {
+                    Self.slowDisk(cluster, seconds: seconds)
+                    client.send(
+                        client.message(.batch, stream: 1, flags: isTraced ? [.tracing] : []) {
+                            $0.writeBatch(
+                                type, statements: statements, options: QueryOptions(), version: client.version)
+                        })
+                    #expect(try await client.next().error?.code == (seconds == 0 ? nil : 0x1100))
+                }
+                Self.slowDisk(cluster, seconds: 0)
+                try await cluster.letTimePass(.seconds(5))
+                #expect(try await Self.generalCount(cluster) - before == (isTraced ? 3 : 0))
+                trails.append(Array(try await AuditTrail.entries(of: cluster.node).dropFirst(skipped)))
+            }
+            let success = ["BATCH"] + Array(repeating: "UPDATE k.t", count: 8)
+            #expect(AuditTrail.summary(trails[0]) == success + success + ["REQUEST_FAILURE k.t"])
+            for field in ["type", "keyspace", "scope", "user", "source", "operation"] {
+                #expect(trails[0].map { $0[field].plainText } == trails[1].map { $0[field].plainText }, "\(field)")
+            }
+            let ids = trails[0].map { $0["batch"].plainText }
+            #expect(ids[0].count == 36 && ids[0] != ids[9])
+            #expect(ids == Array(repeating: ids[0], count: 9) + Array(repeating: ids[9], count: 9) + [""])
+        }
+    }
+
     @Test func requestsAreAuditedIfTheyShareAStreamOrOutliveTheirConnection() throws {
         try NodeFixture.started(settings: Self.audited).run { cluster in
             let client = try await cluster.clients.start(on: cluster.node)

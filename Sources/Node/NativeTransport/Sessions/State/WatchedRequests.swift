@@ -17,11 +17,14 @@ struct WatchedRequests {
         var isAbandoned: Bool = false
     }
 
+    /// A batch, with a template for each statement if it is audited.
+    typealias Batch = (write: SplitWrite, audit: [AuditTemplate])
+
     /// The request that is being started.
     private var current: Entry?
     private(set) var pending: [UInt64: Entry] = [:]
     /// The batches among them. A further field would make every entry costlier to copy.
-    var batches: [UInt64: SplitWrite] = [:]
+    var batches: [UInt64: Batch] = [:]
     /// Stored, so that other requests do not touch the dictionary.
     private(set) var isEmpty: Bool = true
     /// Fires at `dueNanoseconds`, to abandon the requests whose deadlines have passed.
@@ -39,6 +42,7 @@ struct WatchedRequests {
         return entry.deadlineNanoseconds
     }
 
+    @inline(__always)
     mutating func remove(_ tag: UInt64) -> Entry? {
         let entry: Entry? = current?.tag == tag ? current.take() : removePending(tag)
         isEmpty = current == nil && pending.isEmpty
