@@ -40,6 +40,8 @@ package struct DifferentialRun: Sendable {
     package var hasSearch: Bool = false
     /// Nil for a random table.
     package var topic: Topic?
+    /// The size of every cluster, which then has three replicas if it can. Nil to draw it for each configuration.
+    package var nodeCount: Int?
 
     package init(seed: UInt64, usesSwitches: Bool) {
         self.seed = seed
@@ -74,7 +76,8 @@ package struct DifferentialRun: Sendable {
             history = generator.history()
         }
         return (0..<DifferentialRun.configurationCount).map { _ in
-            var generator = ScriptGenerator(history, seed: random.next(), allowsSwitches: usesSwitches)
+            var generator = ScriptGenerator(
+                history, seed: random.next(), allowsSwitches: usesSwitches, nodeCount: nodeCount)
             var script: Script = generator.draw()
             script.hasChanges = hasChanges
             return script

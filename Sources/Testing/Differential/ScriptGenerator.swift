@@ -25,9 +25,11 @@ struct ScriptGenerator {
     /// One in this many steps is followed by maintenance.
     private let maintenanceOneIn: Int
 
-    init(_ history: History, seed: UInt64, allowsSwitches: Bool) {
+    /// - Parameter nodeCount: nil to draw it, with the replication factor.
+    init(_ history: History, seed: UInt64, allowsSwitches: Bool, nodeCount: Int? = nil) {
         var pools: ValuePools = ValuePools(SeededGenerator(seed: seed))
-        let (nodeCount, factor): (Int, Int) = pools.pick([(1, 1), (1, 1), (1, 1), (3, 3), (3, 3), (3, 1), (4, 3)])
+        let drawn: (Int, Int) = pools.pick([(1, 1), (1, 1), (1, 1), (3, 3), (3, 3), (3, 1), (4, 3)])
+        let (nodeCount, factor): (Int, Int) = nodeCount.map { ($0, $0 < 3 ? 1 : 3) } ?? drawn
         var options: [String] = [
             "compaction = {'class': \(pools.pick(ScriptGenerator.compactions))}",
             "compression = {'class': '\(pools.pick(["LZ4", "Zstd"]))Compressor', 'chunk_length_in_kb': \(pools.pick([1, 16]))}",

@@ -116,8 +116,8 @@ struct SimulateCommand: ParsableCommand {
         if seeds < 1 { throw ValidationError("--seeds must be at least 1.") }
         if views, !differential, !hasOperator { throw ValidationError("--views needs --differential or --operator.") }
         if search, !differential || views { throw ValidationError("--search needs --differential, without --views.") }
-        if topic != nil, !differential || views || search || changes {
-            throw ValidationError("--topic needs --differential, without --views, --search and --changes.")
+        if topic != nil, !differential || views || search || changes || nodes != nil {
+            throw ValidationError("--topic needs --differential, without --views, --search, --changes and --nodes.")
         }
         if availability, backups || differential || hasOperator || changes || work != nil || layout != nil || damage {
             throw ValidationError("--availability takes only --seed, --seeds, --situation, --plant and --verbose.")
@@ -126,10 +126,10 @@ struct SimulateCommand: ParsableCommand {
         if backups, differential || hasOperator || changes || work != nil {
             throw ValidationError("--backups cannot be combined with --differential, --operator, --changes or --work.")
         }
-        if differential, hasOperator || nodes != nil || spares != nil || work != nil || layout != nil || damage {
+        if differential, hasOperator || spares != nil || work != nil || layout != nil || damage {
             throw ValidationError(
-                "--differential takes only --seed, --seeds, --plant, --views, --changes, --search, --topic and --no-shrink: "
-                    + "the seed chooses the rest."
+                "--differential takes only --seed, --seeds, --nodes, --plant, --views, --changes, --search, --topic and "
+                    + "--no-shrink: the seed chooses the rest."
             )
         }
         if hasOperator {
@@ -190,6 +190,7 @@ struct SimulateCommand: ParsableCommand {
                 run.hasViews = views
                 run.hasChanges = changes
                 run.hasSearch = search
+                run.nodeCount = nodes
                 run.topic = topic
                 let report: DifferentialRun.Report = try run.report()
                 CurrentProcess.print(report.text)

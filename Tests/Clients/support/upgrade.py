@@ -193,6 +193,8 @@ class Queries(Worker):
                 ("SELECT k, sum(n) FROM up.facts GROUP BY k", [(k, 8 * k) for k in self.KEYS]),
                 ("SELECT count(*) FROM up.facts WHERE tag = 1", [(400,)]),
                 ("SELECT k, c FROM up.facts WHERE tag = 4", [(4, c) for c in self.ROWS]),
+                ("SELECT k, c FROM up.facts WHERE tag = 4 AND c > 5 AND n = 4 ALLOW FILTERING", [(4, 6), (4, 7)]),
+                ("SELECT k, c FROM up.facts WHERE k IN (1, 2) PER PARTITION LIMIT 1", [(1, 0), (2, 0)]),
                 ("SELECT n FROM up.facts WHERE k IN (1, 2, 3, 4) AND c = 0", [(1,), (2,), (3,), (4,)]),
             )
         ]

@@ -106,5 +106,22 @@ import Testing
         }
         Issue.record("\(plant.rawValue) was not found")
     }
+
+    /// Six nodes, whose three replicas miss writes. Each seed is the first that finds its bug.
+    @Test(
+        .enabled(if: isAlone && runsLongTests),
+        arguments: [(InjectedBug.trustReducedPage, UInt64(1)), (.trustMatchedRows, 1)])
+    func everyPlantedBugOfReplicasThatEvaluateIsFound(plant: InjectedBug, firstSeed: UInt64) throws {
+        defer { InjectedBug.active = nil }
+        for seed in firstSeed..<(firstSeed + 20) {
+            var run = DifferentialRun(seed: seed, usesSwitches: true)
+            (run.shrinks, run.nodeCount, InjectedBug.active) = (false, 6, plant)
+            if try run.report().hasPassed { continue }
+            InjectedBug.active = nil
+            #expect(try run.report().hasPassed, "seed \(seed) also fails without the planted bug")
+            return
+        }
+        Issue.record("\(plant.rawValue) was not found")
+    }
     #endif
 }
