@@ -42,5 +42,10 @@ END {
     limit_ratio("insert-timeout", "insert", 1.2)
     limit_ratio("select-in-1", "select", 2)
     limit_ratio("matches-10", "select-in-10", 2.5)
+    split("share-25 share-4", shares, " ")
+    for (row in shares) {
+        limit_ratio(shares[row] "-index", shares[row], 1.5)
+        limit_ratio(shares[row] "-index, replicated", shares[row] ", replicated", 1.5)
+    }
     exit failed
 }

@@ -48,7 +48,8 @@ counted() {
             scan) units=$((units * 5000)) budget=250 ;;
             count | filter) units=$((units * 8192)) budget=250 ;;
             batch) name="batch of ten, a row" units=$((units * 10)) budget=- ;;
-            select* | matches* | slice* | threads* | insert* | update-* | delete-* | *logged-* | transaction) name=$kind$place budget=- ;;
+            select* | matches* | share-* | slice* | threads*) name=$kind$place budget=- ;;
+            insert* | update-* | delete-* | *logged-* | transaction) name=$kind$place budget=- ;;
             collections | payload-read) name="$kind, $burst at once" budget=- ;;
             delete) name="$kind, $sync, $burst at once" budget=5000 ;;
             text-*) name="$kind, $burst at once" budget=20000 ;;
@@ -80,6 +81,10 @@ measure_in_process() {
         {update-{map,set,counter},delete-range,unlogged-1}:32:8192 {insert-view,update-if,unlogged-10,logged-2}:32:2048
     counted periodic anybody select-{timeout,in-1}:32:16384 insert-timeout:32:8192
     counted periodic anybody matches-10:32:1024
+    counted periodic replicated matches-10:32:512
+    # A quarter of the rows are scanned in spite of their index. At 4 %, both plans cost about the same.
+    counted periodic anybody share-{25,4}{,-index}:4:64
+    counted periodic replicated share-{25,4}{,-index}:4:32
     # A page ahead of range tombstones may cost twice as much as one without them.
     counted periodic anybody threads{,-before-ranges}:32:4096 flush threads{,-before-ranges}:32:4096
     counted periodic replicated threads{,-before-ranges}:32:2048

@@ -226,12 +226,13 @@ final class MeasureClient: @unchecked Sendable {
         return bursts
     }
 
-    /// Creates and fills the tables of `MeasuredStatement`.
     /// Creates and fills the tables of the statement with this name.
     func prepareTables(for name: String) async throws {
         let (texts, fills): ([String], [MeasuredStatement]) =
             if name.hasPrefix("threads") {
                 ([MeasuredStatement.threadsSchema, MeasuredStatement.threadsRows], MeasuredStatement.threadsDeletions)
+            } else if name.hasPrefix("share") {
+                (MeasuredStatement.sharesSchema, MeasuredStatement.sharesFills)
             } else if name.hasPrefix("matches") {
                 (MeasuredStatement.matchesSchema, MeasuredStatement.matchesFills)
             } else {

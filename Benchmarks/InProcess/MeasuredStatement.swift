@@ -50,6 +50,26 @@ struct MeasuredStatement: Sendable {
         Self("INSERT INTO bench.tens (k, g) VALUES ((int) ? + \($0 * partitionCount), ?)")
     }
 
+    /// The same rows with and without indexes. Column `every4` has four values, and so on.
+    /// Speculative retries would add a third replica's work to some requests, whatever their plan.
+    static let sharesSchema: [String] =
+        ["plain", "listed"].map {
+            "CREATE TABLE bench.\($0) (k int PRIMARY KEY, every4 int, every25 int) "
+                + "WITH speculative_retry = 'NONE'"
+        }
+        + ["every4", "every25"].map { "CREATE INDEX ON bench.listed (\($0)) USING 'sai'" }
+    static let sharesFills: [MeasuredStatement] = ["plain", "listed"].flatMap { table in
+        (0..<10).map {
+            Self(
+                "INSERT INTO bench.\(table) (k, every4, every25) "
+                    + "VALUES ((int) ? + \($0 * partitionCount), (int) ? % 4, (int) ? % 25)")
+        }
+    }
+
+    private static func count(_ column: String, in table: String) -> MeasuredStatement {
+        Self("SELECT count(*) FROM bench.\(table) WHERE \(column) = 1 ALLOW FILTERING")
+    }
+
     private static let select: String = "SELECT v FROM bench.one WHERE k = ?"
     private static let insert: String = "INSERT INTO bench.one (k, v) VALUES (?, 'value')"
     private static let slice: String = "SELECT c, v FROM bench.app WHERE k = ?"
@@ -63,6 +83,8 @@ struct MeasuredStatement: Sendable {
         "select-in-10": Self("SELECT v FROM bench.one WHERE k IN (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
         "select-index": Self("SELECT k FROM bench.found WHERE g = ?"),
         "matches-10": Self("SELECT k FROM bench.tens WHERE g = ?"),
+        "share-25": count("every4", in: "plain"), "share-25-index": count("every4", in: "listed"),
+        "share-4": count("every25", in: "plain"), "share-4-index": count("every25", in: "listed"),
         "slice": Self(slice), "slice-in-5": Self(slice + " AND c IN (1, 4, 8, 9, 15)"),
         "slice-second-page": Self(slice, .secondPage), "slice-filter": Self(slice + " AND v > 'h' ALLOW FILTERING"),
         "slice-count": Self("SELECT count(*) FROM bench.app WHERE k = ?"),
