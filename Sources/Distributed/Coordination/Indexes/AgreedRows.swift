@@ -9,6 +9,8 @@ package struct AgreedRows: Sendable {
     private var start: Int = 0
     /// What stands for the rows that replicas have filtered out.
     private var summary: PageSummary?
+    /// The largest mean size of the stored rows that a replica has read, or 0 if none has read any.
+    package private(set) var rowByteCount: Int = 0
 
     package init() {}
 
@@ -19,7 +21,12 @@ package struct AgreedRows: Sendable {
         partitions.append((token, fragments.count))
     }
 
-    mutating func add(_ other: PageSummary) {
+    /// Notes what a replica's page says about all its rows.
+    mutating func note(_ page: ReadPage) {
+        if page.liveRowCount > 0 {
+            rowByteCount = max(rowByteCount, (page.fragments.count + page.savedByteCount) / page.liveRowCount)
+        }
+        guard let other = page.summary else { return }
         var sum: PageSummary = summary ?? PageSummary()
         sum.rowCount += other.rowCount
         sum.rejectedRowCount += other.rejectedRowCount

@@ -122,7 +122,7 @@ package final class MatchCollector: @unchecked Sendable {
             if let sender { answers[found[sender].answer].copyRows(of: token, to: &agreed) }
             unread += keys.dropFirst(sender.map { found[$0].entry.keyCount } ?? 0)
         }
-        for summary in answers.compactMap(\.rows.page.summary) { agreed.add(summary) }
+        for answer in answers { agreed.note(answer.rows.page) }
         return unread
     }
 

@@ -232,13 +232,18 @@ package final class PageWriter: @unchecked Sendable {
     /// The size of the rows that it has read.
     package var storedByteCount: Int { bytes.count &+ unwrittenByteCount }
 
+    /// Replicas with a digest for each token need not stop at the same row, so only what they keep counts.
+    private var requestedByteLimit: Int {
+        min(request.byteLimit, PageWriter.maximumByteLimit) + (tokenDigests == nil ? 0 : unwrittenByteCount)
+    }
+
     var freeByteCount: Int { byteLimit - storedByteCount }
 
     private var isAtLimit: Bool { liveRowCount >= request.rowLimit || storedByteCount >= byteLimit }
 
     /// Opens a partition. The returned writer has written only the key.
     private func beginFragment(_ token: Token, _ key: UnsafeRawBufferPointer) -> MutationWriter {
-        if let isWithheld = tokenDigests?.begin(token) { hashesOnly = isWithheld }
+        if let isWithheld = tokenDigests?.begin(token) { (hashesOnly, byteLimit) = (isWithheld, requestedByteLimit) }
         let start: Int = bytes.count
         bytes.write(UInt32(0))
         let mutation = MutationWriter(table: request.table, token: token, key: key.bytes, to: &bytes)
@@ -278,7 +283,7 @@ package final class PageWriter: @unchecked Sendable {
             mutation.endBody(body, &bytes)
             try hashRow(row)
             // Each page of a partition repeats its static row, so a large one would leave no space for rows.
-            if fragment?.start == 0 { byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit) + row.byteCount }
+            if fragment?.start == 0 { byteLimit = requestedByteLimit + row.byteCount }
         }
         mutation.beginRows(&bytes)
         (ranges, partitionDeletion, clipsRanges) = (cursor.ranges, deletion, cursor.hasLazyRanges)

@@ -17,8 +17,8 @@ extension NodeReplica {
         let admission: ReplicaAdmission = admit(shares: request.command.shares, within: milliseconds)
         defer { admission.permit.release() }
         var local: IndexSearchRequest = request
-        // Rows that stay on this node are not worth reducing.
-        local.rows?.page.pushdown = nil
+        // Rows that stay on this node are not worth filtering twice.
+        local.rows?.page.pushdown = Pushdown(columns: request.rows?.page.pushdown?.columns)
         return try await run(on: currentShard) { [self, local] in try await answer(local, trace, from: $0, admission) }
     }
 
@@ -53,7 +53,9 @@ extension NodeReplica {
         let deadline: UInt64 = min(
             admission.deadline, host.time.monotonicNanoseconds + NodeReplica.matchReadNanoseconds)
         writer.admission = ReplicaAdmission(permit: admission.permit, deadline: deadline, time: host.time)
-        (writer.trace, writer.tokenDigests) = (trace, TokenDigests(withheld: withheld))
+        writer.tokenDigests = TokenDigests(withheld: withheld)
+        // The events of many partitions would crowd the coordinator's out of the trace.
+        if tokens.count <= 32 { writer.trace = trace }
         let end: Token? = try await self.read(
             request.command.rows(at: Array(chosen.joined()), namesPartitions: false), into: writer, from: home)
         func isRead(_ token: Token) -> Bool { end.map { token < $0 } ?? true }

@@ -100,18 +100,23 @@ final class ReplicaPageRead: @unchecked Sendable {
     private func readToEnd(_ planned: [PlacedRead]) async throws -> Bool {
         var parts: [PlacedRead] = planned
         var window: ReadWindow
+        // The rows of earlier reads, and those that came with an index search, say nothing about these partitions.
+        var earlierRowCount: Int = 0
         if case .one = parts.first?.command.partitions {
             window = ReadWindow(rows: run.missingRowCount)
+            earlierRowCount = run.rowCount - read.agreedRowCount
         } else {
             trace?.add("Computing ranges to query: there are \(parts.count)")
             window = ReadWindow(readsAllParts: !run.endsByCount)
         }
         rowByteCount = proxy.coordination.replica.store.table(table.definition.id)?.expectedRowByteCount ?? 0
+        rowByteCount = max(rowByteCount, read.agreedRows.rowByteCount)
+        // The table's mean says little about the rows of one statement, so a few are read first.
+        let probes: Bool = run.permit?.mayReadMegabytes == true && read.agreedRows.rowByteCount == 0
         var next = 0
         while next < parts.count {
             if try await read.consumeAgreedRows(before: parts[next].command) { return false }
-            // The table's mean says little about the rows of one statement, so a few are read first.
-            let limit: Int = next == 0 && run.permit?.mayReadMegabytes == true ? 4 : parts.count
+            let limit: Int = next == 0 && probes ? 4 : parts.count
             let rowLimit: Int = min(window.neededCount, 1 + (2 << 20) / max(1, rowByteCount))
             let wanted: ArraySlice<PlacedRead> = parts[next...].prefix(min(rowLimit, limit))
             var count: Int = min(window.count, wanted.count)
@@ -133,7 +138,8 @@ final class ReplicaPageRead: @unchecked Sendable {
             }
             if run.isPageFull, next < parts.count { return false }
             guard count > 0 else { continue }
-            window.record(completedCount: count, rows: run.rowCount, missingRowCount: run.missingRowCount)
+            let rowCount: Int = run.rowCount - read.agreedRowCount - earlierRowCount
+            window.record(completedCount: count, rows: rowCount, missingRowCount: run.missingRowCount)
         }
         return true
     }

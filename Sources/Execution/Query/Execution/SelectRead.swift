@@ -25,6 +25,8 @@ final class SelectRead: @unchecked Sendable {
     var isOneTransaction: Bool = false
     /// The matches of an index that need no read by key, although they lie between the commands.
     var agreedRows: AgreedRows = AgreedRows()
+    /// How many rows of the result have come from them.
+    private(set) var agreedRowCount: Int = 0
     let trace: RequestTrace?
     /// The rows that shards rejected before they reached `run`.
     private let prefilteredRowCount: Atomic<Int> = Atomic(0)
@@ -322,7 +324,9 @@ final class SelectRead: @unchecked Sendable {
                 through: command?.partitions.start.token,
                 graceStart: plan.table.definition.options.graceStart(at: run.now))
         else { return false }
+        let earlierCount: Int = run.rowCount
         if try await drive(run, page, endsInside: endsInside) || run.isPageFull { return true }
+        agreedRowCount += run.rowCount - earlierCount
         run.tombstones.add(omitted: page.omittedTombstoneCount, counted: 0)
         return false
     }

@@ -25,6 +25,8 @@ final class PageReducer: PageReduction {
     private let output: ReducedFragments
     private var summary = PageSummary()
     private var missingMatchCount: Int
+    /// Further matches of a partition are counted like rows that fail a filter.
+    private let partitionMatchLimit: Int
     /// The number of matches that are kept before a fold. A fold for a small group would be larger than its rows.
     private let keptLimit: Int
     /// The matches of the current group that were kept since anything else was.
@@ -42,6 +44,7 @@ final class PageReducer: PageReduction {
         var end: [UInt8]?
         var hasLiveRow: Bool = false
         var isKept: Bool = false
+        var matchCount: Int = 0
     }
 
     init?(_ page: ReadPage, _ request: PageRequest, in catalog: Catalog) {
@@ -54,6 +57,7 @@ final class PageReducer: PageReduction {
         self.group = statement.aggregates && run.group?.isMergeable == true ? run.group : nil
         self.output = ReducedFragments(table: request.table)
         self.missingMatchCount = statement.matchLimit
+        self.partitionMatchLimit = statement.partitionMatchLimit
         self.keptLimit = run.plan.groupColumnCount > 0 ? internalLimit(4, small: 1) : 1
         group?.beginFold(run.bindings)
     }
@@ -148,7 +152,7 @@ final class PageReducer: PageReduction {
         let isWitness: Bool = partition?.needsWitness == true
         partition?.needsWitness = false
         partition?.hasLiveRow = true
-        let isMatch: Bool = try run.matchesFilters()
+        let isMatch: Bool = try (partition?.matchCount ?? 0) < partitionMatchLimit && run.matchesFilters()
         if isMatch, let group, run.plan.groupColumnCount > 0, try run.startsGroup(group) { keptCount = 0 }
         if isWitness || isMatch && (group == nil || keptCount < keptLimit) {
             return keep(clustering, row, isMatch: isMatch)
@@ -172,7 +176,10 @@ final class PageReducer: PageReduction {
         keepPartition()
         output.add(clustering, row)
         keptCount = isMatch ? keptCount + 1 : 0
-        if isMatch { missingMatchCount -= 1 }
+        if isMatch {
+            missingMatchCount -= 1
+            partition?.matchCount += 1
+        }
         guard missingMatchCount <= 0 else { return }
         let key: UnsafeRawBufferPointer = run.held.key
         summary.end = ReadMark(token: Token(ofKey: key.bytes), key: [UInt8](key), clustering: [UInt8](clustering))

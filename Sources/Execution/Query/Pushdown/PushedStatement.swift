@@ -5,13 +5,16 @@ import Primitives
 /// A SELECT that a coordinator sends with a page request. The replica plans the same text against the same schema, and
 /// so evaluates it with the same code.
 ///
-///     statement := schema epoch u64 · match limit u32 · aggregates u8 · keyspace · text · count u16 · value *
+///     statement := schema epoch u64 · match limit u32 · partition match limit u32 · aggregates u8 · keyspace · text
+///                  · count u16 · value *
 ///     keyspace, text := u16 length · UTF-8
 ///     value := i32 length (-1: null; -2: unset) · bytes
 struct PushedStatement {
     let schemaEpoch: UInt64
     /// The coordinator needs no rows after this many matches.
     let matchLimit: Int
+    /// It needs no more matches of one partition than these.
+    let partitionMatchLimit: Int
     /// Whether the replica may aggregate the matches.
     let aggregates: Bool
     let keyspace: String?
@@ -29,8 +32,10 @@ struct PushedStatement {
         // Masks change the arguments of aggregates, but not what filters see.
         aggregates = !onlyFilters && plan === run.plan && run.group?.isMergeable == true
         (schemaEpoch, keyspace, text, values) = (catalog.epoch, statement.keyspace, statement.text, run.bindings.values)
-        let returnsEachMatch: Bool = !plan.isAggregate && !plan.sortsRows && plan.perPartitionLimit == nil
-        matchLimit = returnsEachMatch && !onlyFilters ? max(1, run.missingRowCount) : .max
+        let returnsMatches: Bool = !plan.isAggregate && !plan.sortsRows
+        matchLimit =
+            returnsMatches && plan.perPartitionLimit == nil && !onlyFilters ? max(1, run.missingRowCount) : .max
+        partitionMatchLimit = returnsMatches ? run.limits.perPartitionLimit : .max
         let byteCount: Int = values.reduce(statement.text.utf8.count) { $0 + 4 + ($1.bytes?.count ?? 0) }
         guard aggregates || !plan.restrictions.filters.isEmpty, byteCount <= PushedStatement.maximumByteCount else {
             return nil
@@ -41,6 +46,7 @@ struct PushedStatement {
         var reader = ByteReader(bytes.span.bytes)
         schemaEpoch = try reader.readUInt64()
         matchLimit = Int(try reader.readUInt32())
+        partitionMatchLimit = Int(try reader.readUInt32())
         aggregates = try reader.readUInt8() != 0
         let name: [UInt8] = try reader.readArray(Int(try reader.readUInt16()))
         keyspace = name.isEmpty ? nil : String(decoding: name, as: UTF8.self)
@@ -57,6 +63,7 @@ struct PushedStatement {
         var writer = ByteWriter(capacity: 256)
         writer.write(schemaEpoch)
         writer.write(UInt32(clamping: matchLimit))
+        writer.write(UInt32(clamping: partitionMatchLimit))
         writer.write(UInt8(aggregates ? 1 : 0))
         for string in [keyspace ?? "", text] {
             writer.write(UInt16(truncatingIfNeeded: string.utf8.count))

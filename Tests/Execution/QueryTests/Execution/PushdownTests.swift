@@ -151,6 +151,7 @@ import Testing
             for text in [
                 "SELECT v FROM t WHERE k = 0 AND tag = 0 LIMIT 1", "SELECT v FROM t WHERE tag = 0 LIMIT 1",
                 "SELECT count(v) FROM t WHERE tag = 0", "SELECT v FROM t WHERE tag = 1",
+                "SELECT v FROM t WHERE tag = 0 PER PARTITION LIMIT 1",
             ] {
                 let (found, byteCount) = try measured(cluster) { try cluster.rows(text, on: node) }
                 #expect(found.count == 1)

@@ -47,6 +47,29 @@ import Testing
         }
     }
 
+    /// The matches are larger than the table's mean. Replicas stop early if the client wants their large column.
+    @Test(arguments: [(1_500, "k"), (8_000, "k"), (1_500, "k, w")])
+    func aThousandLargerMatchesTakeAtMostTwoRoundTrips(size: Int, selectors: String) throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, formats: .newest, "CREATE TABLE t (k int, c int, v int, w text, PRIMARY KEY (k, c))",
+            "CREATE INDEX ON t (v)")
+        let value = String(repeating: "w", count: size)
+        for start in stride(from: 0, to: 1_000, by: 10) {
+            let keys = list(start..<(start + 10))
+            try cluster.run("UPDATE t SET v = 1, w = '\(value)' WHERE k IN (\(keys)) AND c = 0", .all)
+            try cluster.run("UPDATE t SET v = 2 WHERE k IN (\(keys)) AND c IN (\(list(1..<100)))", .all)
+        }
+        let text = "SELECT \(selectors) FROM t WHERE v = 1"
+        #expect(try cluster.rows("EXPLAIN \(text)").contains { $0.contains("Choose the index") })
+        // The choice of replicas changes with the first latencies, so the connections to all of them are opened.
+        _ = try roundTrips(text, .all, cluster)
+        for pageSize in [1_000, 5_000] {
+            let (rows, count) = try roundTrips(text, .quorum, cluster, pageSize: pageSize)
+            #expect(rows.count == 1_000)
+            #expect(count == (selectors == "k" ? 1 : 2), "page size \(pageSize)")
+        }
+    }
+
     @Test(arguments: [1, 16]) func replicasSendTheirMatchesWithTheSearchUnlessTheyDiffer(shards: Int) throws {
         let cluster = try ClusterUnderTest(
             nodes: 6, shards: shards, formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int, w int)",
