@@ -107,13 +107,11 @@ import Testing
         Issue.record("\(plant.rawValue) was not found")
     }
 
-    /// Six nodes, whose three replicas miss writes. Each seed is the first that finds its bug.
-    @Test(
-        .enabled(if: isAlone && runsLongTests),
-        arguments: [(InjectedBug.trustReducedPage, UInt64(1)), (.trustMatchedRows, 1)])
-    func everyPlantedBugOfReplicasThatEvaluateIsFound(plant: InjectedBug, firstSeed: UInt64) throws {
+    /// Six nodes, whose three replicas miss writes.
+    @Test(.enabled(if: isAlone && runsLongTests), arguments: [InjectedBug.trustReducedPage, .trustMatchedRows])
+    func everyPlantedBugOfReplicasThatEvaluateIsFound(plant: InjectedBug) throws {
         defer { InjectedBug.active = nil }
-        for seed in firstSeed..<(firstSeed + 20) {
+        for seed in UInt64(1)...20 {
             var run = DifferentialRun(seed: seed, usesSwitches: true)
             (run.shrinks, run.nodeCount, InjectedBug.active) = (false, 6, plant)
             if try run.report().hasPassed { continue }
