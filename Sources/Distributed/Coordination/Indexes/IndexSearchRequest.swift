@@ -68,9 +68,10 @@ package struct IndexSearchRequest: Sendable, Hashable {
         let combination: IndexCombination =
             flags & 16 == 0 ? IndexCombination() : try IndexSearchRequest.readCombination(&reader)
         let nowSeconds: Int64 = flags & 32 == 0 ? .min : try reader.readInt64()
-        if flags & 64 != 0 { self.rows = try MatchRead(from: &reader) }
+        if flags & 64 != 0 { self.rows = try MatchRead(from: &reader, table: table, partitions: partitions) }
         let shares: Int = reader.isAtEnd ? ServiceLevel.fullShares : Int(try reader.readUInt16())
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a search") }
+        self.rows?.page.shares = shares
         self.command = IndexCommand(
             index: index, terms: terms, partitions: partitions, after: after, placeLimit: placeLimit,
             entryLimit: entryLimit)

@@ -45,6 +45,8 @@ package final class MatchCollector: @unchecked Sendable {
     /// What the next search asks for. Its limits are for all nodes together.
     package var read: MatchRead
     private var asked: [NodeID] = []
+    /// For each of them, whether it is the first replica of some range. The others send only digests.
+    private var sends: [Bool] = []
     /// The fraction of the searched ranges of which each node is a replica. Empty if that is all of them.
     private var shares: [NodeID: Double] = [:]
     private var placement: UInt64 = 0
@@ -63,6 +65,10 @@ package final class MatchCollector: @unchecked Sendable {
     /// - Parameter plans: one for each range.
     func begin(asking nodes: [NodeID], of plans: [ReplicaPlan]) {
         (asked, placement, answers, shares) = (nodes, plans.first?.placement ?? 0, [], [:])
+        sends = Array(repeating: false, count: nodes.count)
+        for plan in plans {
+            if let first = nodes.firstIndex(where: plan.set.natural.contains) { sends[first] = true }
+        }
         for plan in plans where plans.count > 1 {
             for node in plan.set.natural { shares[node, default: 0] += 1 / Double(plans.count) }
         }
@@ -71,7 +77,10 @@ package final class MatchCollector: @unchecked Sendable {
     /// Returns the request for a node. A spare sends all its rows.
     func request(_ search: IndexSearchRequest, for node: NodeID) -> IndexSearchRequest {
         var (request, read): (IndexSearchRequest, MatchRead) = (search, self.read)
-        read.senders = Array(asked.prefix(asked.firstIndex(of: node) ?? 0))
+        if let position = asked.firstIndex(of: node), position > 0 {
+            read.senders = asked[..<position].map(MatchRead.tag(of:))
+            if !sends[position] { read.page.pushdown = nil }
+        }
         if let share = shares[node].map({ 1.25 * $0 }), share < 1 {
             // Two standard deviations make a read by key unlikely.
             let rowCount: Double = Double(read.page.rowLimit) * share

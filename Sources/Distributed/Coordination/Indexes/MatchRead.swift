@@ -1,11 +1,13 @@
-package import Cluster
+import Cluster
 import DataModel
 import Primitives
 import Storage
 
 /// Asks a replica to read the rows that its index search finds (format 16).
 ///
-///     rows := needs all u8 · token limit u32 · u16 count · node ID * · u32 length · page request
+///     rows := flags u8 (1 needs all, 2 token limit, 4 first partition, 8 pushdown, 16 one partition) · [token limit u32]
+///             · u16 count · sender u32 * · now i64 · grace start i64 · row limit u32 · byte limit u32 · slices
+///             · [partitions · slices] · [u32 length · pushdown]
 package struct MatchRead: Sendable, Hashable {
     /// The statement's command, of which only the matches are read. The row limit counts matches.
     package var page: PageRequest
@@ -13,8 +15,8 @@ package struct MatchRead: Sendable, Hashable {
     package var needsAll: Bool = false
     /// A token with more matches is left unread.
     package var tokenLimit: Int = Int(UInt32.max)
-    /// The nodes that send the rows of which they are replicas. For those, a digest is enough.
-    package var senders: [NodeID] = []
+    /// The tags of the nodes that send the rows of which they are replicas. For those, a digest is enough.
+    var senders: [UInt32] = []
 
     package init(_ page: PageRequest) {
         self.page = page
@@ -31,24 +33,57 @@ package struct MatchRead: Sendable, Hashable {
         return chosen
     }
 
-    init(from reader: inout ByteReader) throws(DecodingError) {
-        needsAll = try reader.readFlag()
-        tokenLimit = Int(try reader.readUInt32())
-        for _ in 0..<(try reader.readUInt16()) { senders.append(NodeID(try reader.readIdentifier())) }
-        page = try PageRequest(decoding: try reader.readBytes(Int(try reader.readUInt32())))
-        guard !page.isDigest, !page.omitsDeadRows, !page.command.isReversed, page.command.columns == nil,
-            page.partitionRowLimit == nil, page.further.isEmpty
-        else { throw .invalid(offset: reader.offset, what: "unknown flags of a read of matches") }
+    /// Identifies a sender. If two nodes have the same tag, some rows may be sent by none, and are then read by key.
+    static func tag(of node: NodeID) -> UInt32 { UInt32(truncatingIfNeeded: node.uuid.low ^ node.uuid.high >> 32) }
+
+    /// The table and the partitions are those of the search.
+    init(from reader: inout ByteReader, table: UUID, partitions: PartitionRange) throws(DecodingError) {
+        let flags: UInt8 = try reader.readUInt8()
+        guard flags & ~31 == 0 else {
+            throw .invalid(offset: reader.offset, what: "unknown flags of a read of matches")
+        }
+        needsAll = flags & 1 != 0
+        if flags & 2 != 0 { tokenLimit = Int(try reader.readUInt32()) }
+        for _ in 0..<(try reader.readUInt16()) { senders.append(try reader.readUInt32()) }
+        let (now, graceStart): (Int64, Int64) = (try reader.readInt64(), try reader.readInt64())
+        let (rowLimit, byteLimit): (Int, Int) = (Int(try reader.readUInt32()), Int(try reader.readUInt32()))
+        var command = ReadCommand(partitions: partitions, slices: try PageRequest.readSlices(&reader))
+        if flags & 4 != 0 {
+            command.partitions = try PageRequest.readPartitions(&reader, isSinglePartition: flags & 16 != 0)
+            command.firstPartitionSlices = try PageRequest.readSlices(&reader)
+        }
+        page = PageRequest(
+            table: table, command: command, nowSeconds: now, graceStart: graceStart, rowLimit: rowLimit,
+            byteLimit: byteLimit)
+        if flags & 8 != 0 {
+            var inner = ByteReader(try reader.readBytes(Int(try reader.readUInt32())))
+            page.pushdown = try Pushdown(from: &inner)
+        }
     }
 
     func write(to writer: inout ByteWriter) {
-        writer.writeFlag(needsAll)
-        writer.write(UInt32(clamping: tokenLimit))
+        let firstSlices: [ClusteringSlice]? = page.command.firstPartitionSlices
+        var flags: UInt8 = needsAll ? 1 : 0
+        if tokenLimit < Int(UInt32.max) { flags |= 2 }
+        if firstSlices != nil { flags |= page.isScan ? 4 : 20 }
+        if page.pushdown != nil { flags |= 8 }
+        writer.write(flags)
+        if flags & 2 != 0 { writer.write(UInt32(clamping: tokenLimit)) }
         writer.write(UInt16(clamping: senders.count))
-        for sender in senders.prefix(Int(UInt16.max)) { writer.writeIdentifier(sender.uuid) }
+        for sender in senders.prefix(Int(UInt16.max)) { writer.write(sender) }
+        writer.write(page.nowSeconds)
+        writer.write(page.graceStart)
+        writer.write(UInt32(clamping: page.rowLimit))
+        writer.write(UInt32(clamping: page.byteLimit))
+        PageRequest.write(page.command.slices, to: &writer)
+        if let firstSlices {
+            PageRequest.write(page.command.partitions, to: &writer)
+            PageRequest.write(firstSlices, to: &writer)
+        }
+        guard let pushdown = page.pushdown else { return }
         let start: Int = writer.count
         writer.write(UInt32(0))
-        page.write(to: &writer)
+        pushdown.write(to: &writer)
         writer.overwrite(UInt32(truncatingIfNeeded: writer.count - start - 4), at: start)
     }
 }

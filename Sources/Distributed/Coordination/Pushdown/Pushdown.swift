@@ -18,8 +18,8 @@ package struct Pushdown: Sendable, Hashable {
         (self.columns, self.statement) = (columns, statement)
     }
 
-    /// Rewriting a row up to this size costs more than it saves, especially if the statement is going to remove it.
-    var unprojectedByteLimit: Int { columns == nil ? .max : internalLimit(statement.isEmpty ? 48 : 256, small: 20) }
+    /// A row up to this size is not worth rewriting, because the statement may remove it.
+    var unprojectedByteLimit: Int { columns == nil ? .max : statement.isEmpty ? 0 : internalLimit(256, small: 20) }
 
     /// Reads to the end of the message.
     init(from reader: inout ByteReader) throws(DecodingError) {

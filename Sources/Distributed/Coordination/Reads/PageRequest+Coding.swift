@@ -145,7 +145,7 @@ extension PageRequest {
         return PartitionPosition(token: token, key: key, isAfter: flags & 1 != 0)
     }
 
-    private static func write(_ slices: [ClusteringSlice], to writer: inout ByteWriter) {
+    static func write(_ slices: [ClusteringSlice], to writer: inout ByteWriter) {
         require(slices.count <= maximumSliceCount, "a read has a bounded number of slices")
         writer.write(UInt16(truncatingIfNeeded: slices.count))
         for slice in slices {
@@ -156,7 +156,7 @@ extension PageRequest {
         }
     }
 
-    private static func readSlices(_ reader: inout ByteReader) throws(DecodingError) -> [ClusteringSlice] {
+    static func readSlices(_ reader: inout ByteReader) throws(DecodingError) -> [ClusteringSlice] {
         var slices: [ClusteringSlice] = []
         for _ in 0..<(try reader.readUInt16()) {
             let start = try reader.readArray(Int(try reader.readUInt32()))

@@ -27,7 +27,7 @@ extension NodeReplica {
         _ request: IndexSearchRequest, _ trace: RequestTrace?, from home: ReplicaShard, _ admission: ReplicaAdmission
     ) async throws -> SearchAnswer {
         var answer: SearchAnswer = SearchAnswer(try await searchIndex(request))
-        guard let read = request.rows, read.page.table == request.table, request.command.isInOrder,
+        guard let read = request.rows, request.command.isInOrder,
             case .places(let rowKeys, let isComplete, _) = answer.response, !rowKeys.isEmpty,
             isComplete || !read.needsAll, home.store.table(request.table)?.hasLargeRows == false
         else { return answer }
@@ -87,11 +87,12 @@ extension NodeReplica {
     }
 
     /// Returns the tokens of which one of the senders is a replica.
-    private func tokens(_ tokens: [Token], of table: UUID, sentBy senders: [NodeID], _ view: ClusterView) throws
+    private func tokens(_ tokens: [Token], of table: UUID, sentBy senders: [UInt32], _ view: ClusterView) throws
         -> Set<Token>
     {
         guard !senders.isEmpty, let replication = tables(table) else { return [] }
-        let (placement, senders): (Placement, Set<NodeID>) = (try view.placement(of: replication), Set(senders))
-        return Set(tokens.filter { placement.replicas(of: $0).natural.contains(where: senders.contains) })
+        let (placement, senders): (Placement, Set<UInt32>) = (try view.placement(of: replication), Set(senders))
+        return Set(
+            tokens.filter { placement.replicas(of: $0).natural.contains { senders.contains(MatchRead.tag(of: $0)) } })
     }
 }
