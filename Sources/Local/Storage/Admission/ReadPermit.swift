@@ -13,6 +13,13 @@ package final class ReadPermit: Sendable {
         var slotCount: Int = 1
         var hasOverdraft: Bool = false
         var isReleased: Bool = false
+        /// The parts of a small read that wait for a reservation. They share one place in the queue: if one had to wait
+        /// for its own turn, it would wait for memory that its own read holds.
+        var waiters: [@Sendable () -> Void] = []
+
+        mutating func resumeWaiters() {
+            for resume in exchange(&waiters, with: []) { resume() }
+        }
     }
 
     package let shares: Int
@@ -79,6 +86,7 @@ package final class ReadPermit: Sendable {
             }
             if account.hasOverdraft { memory.endOverdraft() }
             account.isReleased = true
+            if !account.waiters.isEmpty { account.resumeWaiters() }
             forecast?.record(
                 byteCount: account.peak, isLong: yieldCount.load(ordering: .relaxed) >= ReadPermit.longSliceCount)
         }
@@ -162,6 +170,7 @@ package final class ReadPermit: Sendable {
         guard hasTurn || memory.mayPromote else { return false }
         memory.smallReadCount.subtract(account.slotCount, ordering: .relaxed)
         reserve(byteCount, &account)
+        account.resumeWaiters()
         return true
     }
 
@@ -199,10 +208,13 @@ package final class ReadPermit: Sendable {
         let (loop, outcome): (any Loop, Awaited<Bool>) = (currentLoop, Awaited())
         let timer: any LoopTimer = loop.schedule(after: .nanoseconds(deadline - now)) { outcome.finish(false) }
         defer { timer.cancel() }
-        memory.queuePromotion { [self] in
-            _ = account.withLock { promote(&$0, hasTurn: true) }
-            loop.execute { outcome.finish(true) }
+        let waiterCount: Int = account.withLock { account in
+            if promote(&account) { return 0 }
+            account.waiters.append { loop.execute { outcome.finish(true) } }
+            return account.waiters.count
         }
+        if waiterCount == 0 { return true }
+        if waiterCount == 1 { memory.queuePromotion { [self] in _ = account.withLock { promote(&$0, hasTurn: true) } } }
         return await outcome.wait()
     }
 

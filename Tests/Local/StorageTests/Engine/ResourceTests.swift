@@ -51,6 +51,28 @@ import Testing
         }
     }
 
+    @Test func allPartsOfAReadContinueWhenItGetsMemory() throws {
+        let reads = scheduler()
+        let (memory, host) = (reads.coordinators, reads.host)
+        try world.run(on: host.loops[0]) {
+            let permits = (0..<100).map { _ in ReadPermit(reads, memory, shares: 1_000) }
+            memory.addBuffered(memory.limit)
+            let deadline = host.time.monotonicNanoseconds + 1_000_000_000
+            // The first parts of all reads are ahead of any second part.
+            let parts = (permits + permits).map { permit in
+                LoopWork("part", on: host.loops[0], of: host) { await permit.waitForMemory(until: deadline) }
+            }
+            try await host.time.sleep(for: .milliseconds(5))
+            memory.addBuffered(-memory.limit)
+            for (index, permit) in permits.enumerated() {
+                #expect(try await parts[index].value())
+                #expect(try await parts[permits.count + index].value())
+                permit.release()
+            }
+            #expect(memory.byteCount == 0)
+        }
+    }
+
     @Test func oneReadAtATimeClaimsMoreThanTheLimit() throws {
         let reads = scheduler()
         try world.run(on: reads.host.loops[0]) {
