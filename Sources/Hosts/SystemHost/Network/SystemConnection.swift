@@ -32,7 +32,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     private var isReading = false
     /// Whether input has been delivered since the last `receiveCompleted`.
     private var hasDeliveredInput = false
-    private var needsFlush = false
+    /// The output that was written during the current read, and is flushed after it.
+    private var unflushedByteCount: Int = 0
     private var isPaused = false
     private var isClosing = false
     private var awaitsDrain = false
@@ -87,19 +88,14 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     private func writeOutput(to context: ChannelHandlerContext) {
         context.write(wrapOutboundOut(sendBuffer), promise: nil)
+        unflushedByteCount &+= sendBuffer.readableBytes
         if sendBuffer.capacity > retainedByteCount { sendBuffer = ByteBuffer() }
-        if isReading {
-            needsFlush = true
-        } else {
-            flush(context)
-        }
+        if !isReading { flush(context) }
     }
 
     var unsentByteCount: Int {
-        // Avoid querying the channel, which takes several casts. If neither flag is set, the last flush left nothing
-        // queued.
-        guard needsFlush || awaitsDrain else { return 0 }
-        let count: Int = queuedByteCount
+        // Querying the channel takes several casts. Unless a drain is awaited, the last flush left nothing queued.
+        let count: Int = awaitsDrain ? queuedByteCount : unflushedByteCount
         if count > 0 { needsDrainedCall = true }
         return count
     }
@@ -109,7 +105,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     }
 
     private func flush(_ context: ChannelHandlerContext) {
-        needsFlush = false
+        unflushedByteCount = 0
         context.flush()
         if !awaitsDrain, queuedByteCount > 0 { awaitDrain(context) }
     }
@@ -239,7 +235,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
             if !isClosing { owner?.receiveCompleted() }
         }
         isReading = false
-        guard needsFlush else { return }
+        guard unflushedByteCount > 0 else { return }
         flush(context)
         notifyDrained()
     }
