@@ -87,6 +87,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case chainOverlappingSSTables = "chain-overlapping-sstables"
     case trustReducedPage = "trust-reduced-page"
     case trustMatchedRows = "trust-matched-rows"
+    case splitMatchedPartition = "split-matched-partition"
 
     /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
     package nonisolated(unsafe) static var active: InjectedBug?
@@ -176,6 +177,7 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .chainOverlappingSSTables: "a read takes SSTables one after another although their rows overlap"
         case .trustReducedPage: "a coordinator accepts rows that one replica has filtered although another differs"
         case .trustMatchedRows: "a coordinator accepts the rows of an index search although their digests differ"
+        case .splitMatchedPartition: "an index query reads the first matches of a partition before the others"
         case .copyIsNewWrite: "a driver's second copy of a serial write gets a new timestamp"
         case .ignoreMissingAnswers: "the health of a peer is estimated only from the answers that arrive quickly"
         case .overlookHungDisk: "a node does not notice that its own disk is slow or hangs"

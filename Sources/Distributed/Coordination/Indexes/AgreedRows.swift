@@ -7,6 +7,8 @@ package struct AgreedRows: Sendable {
     /// The token of each partition that has not been taken, and the end of its fragment.
     private var partitions: ArraySlice<(token: Token, end: Int)> = []
     private var start: Int = 0
+    /// The first rows of partitions that have further matches, and are therefore also read by key.
+    private var prefixes: [Token: [UInt8]] = [:]
     /// What stands for the rows that replicas have filtered out.
     private var summary: PageSummary?
     /// The largest mean size of the stored rows that a replica has read, or 0 if none has read any.
@@ -14,9 +16,13 @@ package struct AgreedRows: Sendable {
 
     package init() {}
 
-    package var isEmpty: Bool { partitions.isEmpty && summary == nil }
+    package var isEmpty: Bool { partitions.isEmpty && prefixes.isEmpty && summary == nil }
 
-    mutating func append(_ fragment: ArraySlice<UInt8>, of token: Token) {
+    mutating func append(_ fragment: ArraySlice<UInt8>, of token: Token, isPrefix: Bool) {
+        guard !isPrefix else {
+            prefixes[token, default: []] += fragment
+            return
+        }
         fragments += fragment
         partitions.append((token, fragments.count))
     }
@@ -33,6 +39,14 @@ package struct AgreedRows: Sendable {
         sum.tombstoneCount += other.tombstoneCount
         sum.searchedCount += other.searchedCount
         summary = sum
+    }
+
+    /// Removes the first rows of a token, if the replicas have read only those.
+    package mutating func takePrefix(of token: Token) -> MergedPage? {
+        guard !prefixes.isEmpty, let fragments = prefixes.removeValue(forKey: token) else { return nil }
+        let page = ReadPage(
+            covered: nil, liveRowCount: 0, tombstoneCount: 0, digest: PageDigest(), fragments: fragments)
+        return MergedPage(pages: [page], covered: nil)
     }
 
     /// Removes the rows up to a token, or all of them. Returns nil if there are none.

@@ -6,9 +6,10 @@ package import Storage
 
 /// Collects the rows that replicas have read for one index search, and finds those on which they agree.
 ///
-/// The first matches of a token count as read if replicas that meet the consistency level have read exactly those, and
-/// have the same digest for them. That is what a read by key would establish. All other matches are read by key, which
-/// reconciles and repairs them.
+/// The matches of a token count as read if replicas that meet the consistency level have read exactly those, and have the
+/// same digest for them. That is what a read by key would establish. All other tokens are read by key, which reconciles
+/// and repairs them. That includes a token of which the replicas agree only on the first matches: reading just the rest
+/// later could see half of a write. Those first matches can still end a page by themselves.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class MatchCollector: @unchecked Sendable {
@@ -32,10 +33,10 @@ package final class MatchCollector: @unchecked Sendable {
             return rows.entries[next.entry]
         }
 
-        mutating func copyRows(of token: Token, to agreed: inout AgreedRows) {
+        mutating func copyRows(of token: Token, isPrefix: Bool, to agreed: inout AgreedRows) {
             while next.fragment < fragments.count, fragments[next.fragment].token <= token {
                 if fragments[next.fragment].token == token {
-                    agreed.append(rows.page.fragments[fragments[next.fragment].bytes], of: token)
+                    agreed.append(rows.page.fragments[fragments[next.fragment].bytes], of: token, isPrefix: isPrefix)
                 }
                 next.fragment += 1
             }
@@ -127,9 +128,20 @@ package final class MatchCollector: @unchecked Sendable {
                 else { continue }
                 found.append((index, position, entry))
             }
-            let sender: Int? = MatchCollector.sender(among: found, replicas.readRule(level))
-            if let sender { answers[found[sender].answer].copyRows(of: token, to: &agreed) }
-            unread += keys.dropFirst(sender.map { found[$0].entry.keyCount } ?? 0)
+            guard let sender = MatchCollector.sender(among: found, replicas.readRule(level)) else {
+                unread += keys
+                continue
+            }
+            #if PLANTS
+            if InjectedBug.isEnabled(.splitMatchedPartition) {
+                answers[found[sender].answer].copyRows(of: token, isPrefix: false, to: &agreed)
+                unread += keys.dropFirst(found[sender].entry.keyCount)
+                continue
+            }
+            #endif
+            let isPrefix: Bool = found[sender].entry.keyCount < keys.count
+            answers[found[sender].answer].copyRows(of: token, isPrefix: isPrefix, to: &agreed)
+            if isPrefix { unread += keys }
         }
         for answer in answers { agreed.note(answer.rows.page) }
         return unread

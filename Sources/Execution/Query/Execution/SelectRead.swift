@@ -319,16 +319,32 @@ final class SelectRead: @unchecked Sendable {
     ///
     /// - Parameter endsInside: whether later reads may continue the last partition.
     func consumeAgreedRows(before command: ReadCommand?, endsInside: Bool = true) async throws -> Bool {
-        guard !agreedRows.isEmpty,
-            let page = try agreedRows.take(
-                through: command?.partitions.start.token,
-                graceStart: plan.table.definition.options.graceStart(at: run.now))
+        if agreedRows.isEmpty { return false }
+        let graceStart: Int64 = plan.table.definition.options.graceStart(at: run.now)
+        if let page = try agreedRows.take(through: command?.partitions.start.token, graceStart: graceStart) {
+            let earlierCount: Int = run.rowCount
+            if try await drive(run, page, endsInside: endsInside) || run.isPageFull { return true }
+            agreedRowCount += run.rowCount - earlierCount
+            run.tombstones.add(omitted: page.omittedTombstoneCount, counted: 0)
+        }
+        guard case .one(let token, let key)? = command?.partitions, let prefix = agreedRows.takePrefix(of: token) else {
+            return false
+        }
+        return try await endPage(with: prefix, of: key)
+    }
+
+    /// Consumes the first rows of a partition only if no more rows are needed after them, and returns whether it has.
+    @inline(never)
+    private func endPage(with prefix: MergedPage, of key: [UInt8]) async throws -> Bool {
+        // A part does not know how many rows of this partition have been returned already.
+        guard run.endsByCount, !plan.isAggregate, plan.perPartitionLimit == nil || !isResuming,
+            !(run.isInsidePartition && key.withUnsafeBytes { run.held.hasKey($0) })
         else { return false }
-        let earlierCount: Int = run.rowCount
-        if try await drive(run, page, endsInside: endsInside) || run.isPageFull { return true }
-        agreedRowCount += run.rowCount - earlierCount
-        run.tombstones.add(omitted: page.omittedTombstoneCount, counted: 0)
-        return false
+        try run.leavePartition()
+        if run.isPageFull || run.isDone { return true }
+        let part: SelectRun = run.makePart()
+        _ = try await drive(part, prefix, endsInside: true)
+        return try part.rowCount == run.missingRowCount && run.append(part)
     }
 
     private var timeout: CQLError {

@@ -1,0 +1,102 @@
+import CQL
+import Cluster
+import DataModel
+import Environment
+import Glibc
+import Primitives
+import SimulatedHost
+import Testing
+
+@testable import Query
+
+/// A page sees all of a concurrent write to one partition or none of it, whichever way its rows are found.
+@Suite struct ReadIsolationTests {
+    /// Used by one thread at a time, as everything in a simulated world.
+    private final class Load: @unchecked Sendable {
+        var isStopped = false
+    }
+
+    /// Returns how many reads have seen several values of `x`, while each write gives all rows of the partition the same one.
+    private func tornReadCount(
+        _ text: String, pageSize: Int, in cluster: ClusterUnderTest, write: @escaping @Sendable (Int) -> String
+    ) throws -> Int {
+        let (nodes, host, load) = (cluster.nodes.compactMap(\.self), cluster.machines[0].host, Load())
+        return try cluster.world.run(on: host.loops[0]) {
+            let writer = LoopWork("writer", on: host.loops[0], of: host) {
+                var number = 0
+                while !load.isStopped {
+                    number += 1
+                    _ = try await nodes[1].execute(
+                        write(number), [], RequestContext(consistency: .quorum, keyspace: "ks"))
+                }
+            }
+            var count = 0
+            for turn in 0..<36 {
+                let context = RequestContext(consistency: .quorum, pageSize: pageSize, keyspace: "ks")
+                guard case .rows(let rows) = try await nodes[turn % nodes.count].execute(text, [], context).kind else {
+                    continue
+                }
+                #expect(rows.rowCount > 0)
+                if Set(NodeUnderTest.texts(rows)).count > 1 { count += 1 }
+            }
+            load.isStopped = true
+            try await writer.value()
+            return count
+        }
+    }
+
+    private func cluster(rowCount: Int) throws -> ClusterUnderTest {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, formats: .newest,
+            "CREATE TABLE ks.t (k int, c int, tag int, u int, x int, b text, PRIMARY KEY (k, c))",
+            "CREATE INDEX ON t (tag)")
+        for row in 0..<rowCount {
+            let isEnd = row == 0 || row == rowCount - 1
+            try cluster.run("INSERT INTO t (k, c, tag, u, x) VALUES (0, \(row), 1, \(isEnd ? 1 : 0), 0)", .all)
+        }
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(1), maximum: .milliseconds(4))
+        return cluster
+    }
+
+    private func tornReadCountBesideUpdates(_ restriction: String) throws -> Int {
+        let rows = (0..<90).map(String.init).joined(separator: ", ")
+        return try tornReadCount(
+            "SELECT x FROM t WHERE \(restriction) ALLOW FILTERING", pageSize: 100, in: cluster(rowCount: 90)
+        ) { "UPDATE t SET x = \($0) WHERE k = 0 AND c IN (\(rows))" }
+    }
+
+    @Test(arguments: [
+        "k = 0", "k IN (0, 1)", "u >= 0", "tag = 1", "k = 0 AND tag = 1", "tag = 1 LIMIT 5",
+        "tag = 1 AND u = 1 LIMIT 2",
+    ]) func anUpdateOfAllRowsIsSeenWhole(restriction: String) throws {
+        #expect(try tornReadCountBesideUpdates(restriction) == 0)
+    }
+
+    /// Partitions with the same replicas share a request and its size limit. This one has its replicas to itself.
+    @Test(arguments: [10, 100]) func aPartitionOfAlmost128KiBIsReadAtOnceBesideOthers(keyCount: Int) throws {
+        let cluster = try cluster(rowCount: 4)
+        try cluster.change("CREATE TABLE ks.keys (k int PRIMARY KEY)")
+        for key in 0..<200 { try cluster.run("INSERT INTO keys (k) VALUES (\(key))", .all) }
+        let owned = try (0..<6).map { Set(try cluster.own("SELECT k FROM keys", $0)) }
+        let others = (1..<200).map(String.init).filter { key in owned.contains { $0.contains(key) != $0.contains("0") }
+        }
+        let rows = "c IN (0, 1, 2, 3)"
+        try cluster.run("UPDATE t SET b = '\(String(repeating: "b", count: 30_000))' WHERE k = 0 AND \(rows)", .all)
+        let keys = others.prefix(keyCount).joined(separator: ", ")
+        let count = try tornReadCount(
+            "SELECT x FROM t WHERE k IN (0, \(keys)) AND \(rows)", pageSize: 5_000, in: cluster
+        ) {
+            "UPDATE t SET x = \($0) WHERE k = 0 AND \(rows)"
+        }
+        #expect(count == 0)
+    }
+
+    #if PLANTS
+    @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfIsolationIsFound() throws {
+        InjectedBug.active = .splitMatchedPartition
+        defer { InjectedBug.active = nil }
+        #expect(try tornReadCountBesideUpdates("tag = 1 AND u = 1 LIMIT 2") > 0)
+    }
+    #endif
+}
