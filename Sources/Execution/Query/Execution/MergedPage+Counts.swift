@@ -9,7 +9,10 @@ extension MergedPage {
 
 extension SelectRun {
     /// Counts the rows of a page as the coordinator's schema sees them.
-    func rowCounts(of page: MergedPage) throws -> (live: Int, dead: Int) {
+    ///
+    /// - Parameter enter: called for each partition, with the number of live rows before it.
+    func rowCounts(of page: MergedPage, enter: (ReadCursor, Int) -> Void = { _, _ in }) throws -> (live: Int, dead: Int)
+    {
         let cursor: ReadCursor = page.cursor(isReversed: plan.isReversed)
         let slots: RowSlots = CurrentPosition(plan.table).regulars
         var counts: (live: Int, dead: Int) = (0, 0)
@@ -17,7 +20,7 @@ extension SelectRun {
             switch try cursor.step() {
             case .end: return counts
             case .blocked: return (counts.live, counts.dead + 1)
-            case .partition: continue
+            case .partition: enter(cursor, counts.live)
             case .row:
                 try slots.fill(cursor.row, now: now)
                 if slots.isLive { counts.live += 1 } else { counts.dead += 1 }

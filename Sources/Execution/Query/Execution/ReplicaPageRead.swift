@@ -331,21 +331,6 @@ final class ReplicaPageRead: @unchecked Sendable {
     /// columns is not, nor is a hidden view row.
     private func hasOnlyLiveRows(_ page: MergedPage) throws -> Bool { try run.rowCounts(of: page).dead == 0 }
 
-    /// A table restored from a snapshot does not list all its dropped columns, but their IDs stay reserved.
-    private var mayHaveDroppedCells: Bool {
-        !table.definition.droppedColumns.isEmpty
-            || Int(table.definition.nextColumnID) > table.statics.count + table.regulars.count + 1
-    }
-
-    /// Detects a short read: a single-partition page that hit a replica's row limit with too few live rows.
-    private func isShort(_ page: MergedPage, of request: PageRequest, target: Int) throws -> Bool {
-        guard case .one = request.command.partitions, page.covered?.clustering != nil, page.summary == nil,
-            page.pages.count > 1 || mayHaveDroppedCells || table.views.isView,
-            page.pages.contains(where: { $0.liveRowCount >= request.rowLimit })
-        else { return false }
-        return try run.rowCounts(of: page).live < target
-    }
-
     private func fetch(
         _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, tombstoneCount: Int
     ) async throws -> MergedPage {
@@ -355,7 +340,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         var request = PageRequest(
             table: table.definition.id, command: fullRowCommand, nowSeconds: run.now,
             graceStart: table.definition.options.graceStart(at: run.now),
-            rowLimit: min(run.rowCountToFetch, sizing.rowLimit),
+            rowLimit: ShortReads(run).rowLimit(for: command, sizing),
             byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: tombstoneCount))
         request.omitsDeadRows = !level.isSerial
         request.partitionRowLimit = sizing.partitionRowLimit
@@ -368,10 +353,9 @@ final class ReplicaPageRead: @unchecked Sendable {
             if page.summary == nil, request.pushdown?.statement.isEmpty == false, page.byteCount >= 4 << 10 {
                 trace?.add("No replica has filtered or aggregated this page of \(page.byteCount) bytes")
             }
-            guard request.rowLimit < SelectRun.maximumInnerPageSize,
-                try isShort(page, of: request, target: targetRowCount)
-            else { return page }
-            // Restart from the same position. Reading only the rest could see a later state and miss half a batch.
+            if let usable = try ShortReads(run).usablePart(of: page, for: request, target: targetRowCount) {
+                return usable
+            }
             request.rowLimit = min(SelectRun.maximumInnerPageSize, request.rowLimit * 4)
             trace?.add("Short read: reading again with a limit of \(request.rowLimit) rows")
         }
@@ -387,7 +371,8 @@ final class ReplicaPageRead: @unchecked Sendable {
     private func send(_ request: PageRequest, to plan: ReplicaPlan) async throws -> MergedPage {
         var request: PageRequest = request
         if let permit = run.permit, permit.hasLowPriority, !level.isSerial {
-            (request.shares, request.byteLimit) = (permit.shares, min(request.byteLimit, 256 << 10))
+            request.shares = permit.shares
+            if !namesOnePartition { request.byteLimit = min(request.byteLimit, 256 << 10) }
         }
         while true {
             // Without a reservation, concurrent parts ask only for what a small read may hold. A page that is cut short by that
@@ -416,6 +401,9 @@ final class ReplicaPageRead: @unchecked Sendable {
             try await read.waitForMemory()
         }
     }
+
+    /// Whether the statement is isolated up to the full size of a page (docs/concepts/guarantees.md).
+    private var namesOnePartition: Bool { run.plan.restrictions.namesPartitions && read.commands.count == 1 }
 
     private func page(_ request: PageRequest, from plan: ReplicaPlan) async throws -> MergedPage {
         if let serial { return try await serial.page(request, plan) }

@@ -5,6 +5,7 @@ import Environment
 import Glibc
 import Primitives
 import SimulatedHost
+import TestSupport
 import Testing
 
 @testable import Query
@@ -90,6 +91,88 @@ import Testing
             "UPDATE t SET x = \($0) WHERE k = 0 AND \(rows)"
         }
         #expect(count == 0)
+    }
+
+    private func randomQuery(_ random: inout SeededGenerator) -> String {
+        func pick(_ choices: String...) -> String { choices[random.below(choices.count)] }
+        let (first, count) = (random.below(8), 1 + random.below(20))
+        let keys = pick("", "", "", "k IN (\((first..<(first + count)).map(String.init).joined(separator: ", ")))")
+        let conditions = [
+            keys, pick("", "", "c >= \(random.below(4))", "c IN (1, 2, 4)"),
+            pick("", "", "", keys.isEmpty ? "tag = 1" : "", "u = 1"),
+        ].filter { !$0.isEmpty }
+        return "SELECT k, x, c FROM t \(conditions.isEmpty ? "" : "WHERE ")\(conditions.joined(separator: " AND "))"
+            + pick("", "", " PER PARTITION LIMIT \(2 + random.below(3))")
+            + pick("", "", " LIMIT \(2 + random.below(40))")
+            + " ALLOW FILTERING"
+    }
+
+    /// Returns the random statements that have returned half of a write, or other rows than without a writer.
+    ///
+    /// There is no read repair, which copies only the rows that were read.
+    private func tornStatements(seed: UInt64) throws -> [String] {
+        let cluster = try ClusterUnderTest(
+            nodes: 4, seed: seed, replication: ClusterUnderTest.simple(seed % 2 == 0 ? 3 : 1), formats: .newest,
+            "CREATE TABLE ks.t (k int, c int, s int STATIC, tag int, u int, x int, PRIMARY KEY (k, c)) "
+                + "WITH read_repair = 'NONE'", "CREATE INDEX ON t (tag)")
+        var random = SeededGenerator(seed: seed)
+        var updates: [String] = []
+        for key in 0..<24 {
+            let rows = (0..<random.below(7)).filter { _ in !random.oneIn(5) }
+            if !random.oneIn(4) { try cluster.run("UPDATE t SET s = 1 WHERE k = \(key)", .all) }
+            for row in rows {
+                try cluster.run(
+                    "UPDATE t SET tag = 1, u = \(random.below(2)), x = 0 WHERE k = \(key) AND c = \(row)", .all)
+            }
+            if !rows.isEmpty {
+                updates.append("k = \(key) AND c IN (\(rows.map(String.init).joined(separator: ", ")))")
+            }
+        }
+        let queries = try (0..<60).map { _ in
+            let text = randomQuery(&random)
+            return (text: text, size: 2 + random.below(9), rows: try cluster.rows(text))
+        }
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(1), maximum: .milliseconds(4))
+        let (nodes, host, load) = (cluster.nodes.compactMap(\.self), cluster.machines[0].host, Load())
+        return try cluster.world.run(on: host.loops[0]) { [updates] in
+            let writer = LoopWork("writer", on: host.loops[0], of: host) {
+                var number = 0
+                while !load.isStopped {
+                    number += 1
+                    let statements = updates.map { "UPDATE t SET x = \(number) WHERE \($0);" }.joined()
+                    _ = try await nodes[1].execute(
+                        "BEGIN UNLOGGED BATCH \(statements) APPLY BATCH", [],
+                        RequestContext(consistency: .quorum, keyspace: "ks"))
+                }
+            }
+            var torn: [String] = []
+            for (turn, query) in queries.enumerated() {
+                var (keys, state): ([[String]], [UInt8]?) = ([], nil)
+                repeat {
+                    let context = RequestContext(
+                        consistency: .quorum, pageSize: query.size, pagingState: state, keyspace: "ks")
+                    guard case .rows(let page) = try await nodes[turn % 4].execute(query.text, [], context).kind else {
+                        break
+                    }
+                    let rows = NodeUnderTest.texts(page).map { $0.split(separator: " | ").map(String.init) }
+                    if Set(rows.map { [$0[0], $0[1]] }).count > Set(rows.map { $0[0] }).count {
+                        torn.append("page size \(query.size): \(query.text)")
+                    }
+                    keys += rows.map { [$0[0], $0[2]] }
+                    state = page.pagingState
+                } while state != nil
+                let expected = query.rows.map { $0.split(separator: " | ").map(String.init) }.map { [$0[0], $0[2]] }
+                if keys != expected { torn.append("other rows with page size \(query.size): \(query.text)") }
+            }
+            load.isStopped = true
+            try await writer.value()
+            return torn
+        }
+    }
+
+    @Test(arguments: seeds(2, long: 30)) func eachPageOfARandomStatementSeesWritesWhole(seed: UInt64) throws {
+        #expect(try tornStatements(seed: seed) == [])
     }
 
     #if PLANTS

@@ -47,6 +47,19 @@ import Testing
         }
     }
 
+    /// A replica counts each of these partitions as a row, although none has the wanted one.
+    @Test func aSmallLimitDoesNotTakeARoundTripForEachStaticRow() throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 2, replication: ClusterUnderTest.simple(2), formats: .newest,
+            "CREATE TABLE t (k int, c int, s int STATIC, PRIMARY KEY (k, c))")
+        for start in stride(from: 0, to: 1_000, by: 50) {
+            try cluster.run("UPDATE t SET s = 1 WHERE k IN (\(list(start..<(start + 50))))", .all)
+        }
+        let found = try roundTrips("SELECT k FROM t WHERE c = 7 LIMIT 1 ALLOW FILTERING", .quorum, cluster)
+        #expect(found.rows.isEmpty)
+        #expect(found.count <= 12)
+    }
+
     /// The matches are larger than the table's mean. Replicas stop early if the client wants their large column.
     @Test(arguments: [(1_500, "k"), (8_000, "k"), (1_500, "k, w")])
     func aThousandLargerMatchesTakeAtMostTwoRoundTrips(size: Int, selectors: String) throws {

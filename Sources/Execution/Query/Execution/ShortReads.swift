@@ -1,0 +1,72 @@
+import Coordination
+import DataModel
+import Storage
+
+/// Keeps a replica's row limit from dividing a partition between two reads, which could see half of a write.
+///
+/// A limit may end a replica's page inside a partition only if the client's page ends there too. It does not if the replica
+/// has counted rows that the coordinator does not return. That is a *short read*.
+struct ShortReads {
+    private let run: SelectRun
+
+    init(_ run: SelectRun) {
+        self.run = run
+    }
+
+    /// Returns the number of rows to ask for.
+    func rowLimit(for command: ReadCommand, _ sizing: PageSizing) -> Int {
+        var count: Int = run.rowCountToFetch
+        // A replica counts a resumed partition anew: up to its whole quota, or its static row if no other row is left.
+        if command.firstPartitionSlices != nil {
+            count += sizing.partitionRowLimit ?? (run.plan.table.statics.isEmpty ? 0 : 1)
+        }
+        return min(count, SelectRun.maximumInnerPageSize, sizing.rowLimit)
+    }
+
+    /// Returns a page, or its leading whole partitions. Returns nil if it must be read again with a higher limit.
+    ///
+    /// - Parameter target: the row limit of the first attempt.
+    func usablePart(of page: MergedPage, for request: PageRequest, target: Int) throws -> MergedPage? {
+        guard request.rowLimit < SelectRun.maximumInnerPageSize, let covered = page.covered, page.summary == nil,
+            page.pages.contains(where: { $0.liveRowCount >= request.rowLimit })
+        else { return page }
+        guard case .one = request.command.partitions else {
+            return try usablePart(ofRange: page, upTo: covered, for: request, target: target)
+        }
+        guard covered.clustering != nil, page.pages.count > 1 || mayHaveDroppedCells || run.plan.table.views.isView
+        else { return page }
+        return try run.rowCounts(of: page).live < target ? nil : page
+    }
+
+    private func usablePart(ofRange page: MergedPage, upTo covered: ReadMark, for request: PageRequest, target: Int)
+        throws -> MergedPage?
+    {
+        let (table, isMerged): (CompiledTable, Bool) = (run.plan.table, page.pages.count > 1)
+        // A partition with only a static row counts on a replica, but fails a condition on clustering columns.
+        let rejectsStaticRows: Bool = !table.statics.isEmpty && run.plan.restrictions.restrictsClustering
+        let endsInside: Bool = covered.clustering != nil && !table.clustering.isEmpty
+        let quota: Int = run.limits.perPartitionLimit
+        let exceedsQuota: Bool = quota < Int(Int32.max) && request.partitionRowLimit == nil
+        guard rejectsStaticRows || endsInside && (isMerged || exceedsQuota) else { return page }
+        var (lastWhole, countBeforeCut): (ReadMark?, Int?) = (nil, nil)
+        let liveCount: Int = try run.rowCounts(of: page) { cursor, earlierCount in
+            if covered.key.elementsEqual(cursor.key) {
+                countBeforeCut = earlierCount
+            } else {
+                lastWhole = ReadMark(token: cursor.token, key: [UInt8](cursor.key), clustering: nil)
+            }
+        }.live
+        // Otherwise a small limit would take a round trip for every few partitions.
+        if rejectsStaticRows, 2 * liveCount < target { return nil }
+        let fillsPage: Bool = liveCount >= target && (!exceedsQuota || lastWhole == nil)
+        if !endsInside || fillsPage || liveCount - (countBeforeCut ?? liveCount) >= quota { return page }
+        return lastWhole.map { MergedPage(pages: page.pages, covered: $0) }
+    }
+
+    /// A table restored from a snapshot does not list all its dropped columns, but their IDs stay reserved.
+    private var mayHaveDroppedCells: Bool {
+        let table: CompiledTable = run.plan.table
+        return !table.definition.droppedColumns.isEmpty
+            || Int(table.definition.nextColumnID) > table.statics.count + table.regulars.count + 1
+    }
+}
