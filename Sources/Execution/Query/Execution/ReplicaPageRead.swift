@@ -345,7 +345,19 @@ final class ReplicaPageRead: @unchecked Sendable {
         request.omitsDeadRows = !level.isSerial
         request.partitionRowLimit = sizing.partitionRowLimit
         request.pushdown = proxy.pushdown(of: command.isSingleRow ? nil : statement, for: run, level)
-        let targetRowCount: Int = request.rowLimit
+        let neededCount: Int = min(run.rowCountToFetch, sizing.rowLimit)
+        do {
+            return try await fetchWholePartitions(request, for: part)
+        } catch let error as CQLError where TombstoneReport.isCause(of: error) {
+            guard ShortReads(run).mayExceed(neededCount, in: request) else { throw error }
+            trace?.add("The tombstones may be beyond the rows that are needed: reading only those")
+            request.rowLimit = neededCount
+            return try await send(request, for: part)
+        }
+    }
+
+    private func fetchWholePartitions(_ first: PageRequest, for part: PlacedRead) async throws -> MergedPage {
+        var request: PageRequest = first
         while true {
             try read.cancellation?.check()
             if aggregation?.hasEnded == true { throw CancellationError() }
@@ -353,7 +365,7 @@ final class ReplicaPageRead: @unchecked Sendable {
             if page.summary == nil, request.pushdown?.statement.isEmpty == false, page.byteCount >= 4 << 10 {
                 trace?.add("No replica has filtered or aggregated this page of \(page.byteCount) bytes")
             }
-            if let usable = try ShortReads(run).usablePart(of: page, for: request, target: targetRowCount) {
+            if let usable = try ShortReads(run).usablePart(of: page, for: request, target: first.rowLimit) {
                 return usable
             }
             request.rowLimit = min(SelectRun.maximumInnerPageSize, request.rowLimit * 4)

@@ -16,12 +16,23 @@ struct ShortReads {
     /// Returns the number of rows to ask for.
     func rowLimit(for command: ReadCommand, _ sizing: PageSizing) -> Int {
         var count: Int = run.rowCountToFetch
-        // A replica counts a resumed partition anew: up to its whole quota, or its static row if no other row is left.
+        // A replica counts a resumed partition again: up to its whole quota, or its static row if no other row is left.
         if command.firstPartitionSlices != nil {
             count += sizing.partitionRowLimit ?? (run.plan.table.statics.isEmpty ? 0 : 1)
         }
         return min(count, SelectRun.maximumInnerPageSize, sizing.rowLimit)
     }
+
+    /// Whether a range may be read beyond the rows that are needed, even if its replicas agree.
+    func mayExceed(_ neededCount: Int, in request: PageRequest) -> Bool {
+        guard case .range = request.command.partitions, neededCount < SelectRun.maximumInnerPageSize else {
+            return false
+        }
+        return request.rowLimit > neededCount || rejectsStaticRows
+    }
+
+    /// A partition with only a static row counts on a replica, but fails a condition on clustering columns.
+    private var rejectsStaticRows: Bool { !run.plan.table.statics.isEmpty && run.plan.restrictions.restrictsClustering }
 
     /// Returns a page, or its leading whole partitions. Returns nil if it must be read again with a higher limit.
     ///
@@ -42,8 +53,6 @@ struct ShortReads {
         throws -> MergedPage?
     {
         let (table, isMerged): (CompiledTable, Bool) = (run.plan.table, page.pages.count > 1)
-        // A partition with only a static row counts on a replica, but fails a condition on clustering columns.
-        let rejectsStaticRows: Bool = !table.statics.isEmpty && run.plan.restrictions.restrictsClustering
         let endsInside: Bool = covered.clustering != nil && !table.clustering.isEmpty
         let quota: Int = run.limits.perPartitionLimit
         let exceedsQuota: Bool = quota < Int(Int32.max) && request.partitionRowLimit == nil
