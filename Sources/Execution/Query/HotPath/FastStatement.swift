@@ -175,8 +175,9 @@ extension ShardExecutor {
         return fastStatement(masked)
     }
 
+    /// Returns a recently used statement by the identity of its `PreparedStatement`, without touching that object.
     @inline(__always)
-    private func recentStatement(_ identity: ObjectIdentifier) -> FastStatement? {
+    package func recentStatement(_ identity: ObjectIdentifier) -> FastStatement? {
         guard fastStatements.version == coordination.view.version,
             let found = fastStatements.recent[FastStatements.slot(of: identity)],
             ObjectIdentifier(found.prepared) == identity

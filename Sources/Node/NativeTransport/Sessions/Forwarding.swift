@@ -18,7 +18,10 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
         case failed(CQLError)
     }
 
-    var statement: PreparedStatement?
+    /// The statement of the session's shard. The owning shard normally needs only `identity`. Neither retains the
+    /// `PreparedStatement` for each request, because all cores would contend for its reference count.
+    private var statement: FastStatement?
+    private var identity: ObjectIdentifier?
     var request = FastRequest(
         QueryParameters(consistency: .one), body: .init(start: nil, count: 0), version: .v4)
     var kind: RequestKind = .read
@@ -45,9 +48,18 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
         replyMemory?.addBuffered(-reply.count)
     }
 
+    func setStatement(_ statement: FastStatement) {
+        (self.statement, identity) = (statement, ObjectIdentifier(statement.prepared))
+    }
+
+    private func ownStatement(on executor: ShardExecutor) -> FastStatement? {
+        guard let identity else { return nil }
+        return executor.recentStatement(identity) ?? statement.flatMap { executor.fastStatement($0.prepared) }
+    }
+
     fileprivate func reset() {
         replyMemory.take()?.addBuffered(-reply.count)
-        (statement, write, loadCount, isPostponed) = (nil, nil, 0, false)
+        (statement, identity, write, loadCount, isPostponed) = (nil, nil, nil, 0, false)
         body.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
         reply.removeAll(keepingAtMost: ForwardedRequest.poolLimits.byteCount)
     }
@@ -63,7 +75,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
         }
         do {
             var outcome: FastOutcome = .notFast
-            if let statement, let fast = executor.fastStatement(statement) {
+            if let fast = ownStatement(on: executor) {
                 outcome =
                     fast.isRead
                     ? try executor.hotPath.read(fast, request, observer: self, into: &reply)
@@ -221,7 +233,7 @@ extension Session {
     @inline(__always)
     private func copy(_ statement: FastStatement, _ request: FastRequest) -> ForwardedRequest {
         let forwarded: ForwardedRequest = sessions.spareRequests.popLast() ?? ForwardedRequest()
-        forwarded.statement = statement.prepared
+        forwarded.setStatement(statement)
         forwarded.kind = statement.isRead ? .read : .write
         forwarded.body.write(request.body)
         forwarded.request = request

@@ -70,7 +70,7 @@ struct SplitRequests {
         whole.parts = Array(repeating: nil, count: keys.count)
         for (index, key) in keys.enumerated() {
             let part: ForwardedRequest = addPart(index, of: whole, on: session.executor.splitter.shard(ofKey: key))
-            part.statement = statement.prepared
+            part.setStatement(statement)
             part.body.write(key)
             (part.request.partitionKey, part.request.partCount) = (part.body.unsafeBytes, keys.count)
             part.request.parameters.flags.insert(.skipMetadata)
