@@ -10,7 +10,7 @@ struct ReadWindow {
     static var maximumLookupCount: Int { internalLimit(1_024, small: 9) }
     /// The total size limit for the pages of all parts in flight.
     private static let byteLimit = 4 << 20
-    /// A partition up to this size is never read in several steps (docs/concepts/guarantees.md).
+    /// The smallest step of a read, within which it is isolated from writes (docs/concepts/guarantees.md).
     private static let minimumByteLimit = 128 << 10
 
     /// How many more parts will probably fill the page.
