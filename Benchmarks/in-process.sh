@@ -36,7 +36,7 @@ counted() {
         cat "$folder/said" >&2
         die "martlet-measure $sync $who $* failed."
     }
-    [ "$who" = anybody ] || place=", $who"
+    [[ $who =~ ^(anybody|quiet)$ ]] || place=", $who"
     for step in "$@"; do
         [ "$step" != flush ] || { place=", from files"; continue; }
         number=$((number + 1))
@@ -83,7 +83,7 @@ measure_in_process() {
     counted periodic anybody matches-10:32:1024
     counted periodic replicated matches-10:32:512
     # A quarter of the rows are scanned in spite of their index. At 4 %, both plans cost about the same.
-    counted periodic anybody share-{25,4}{,-index}:4:64
+    counted periodic quiet share-25{,-index}:4:128 share-4{,-index}:4:256
     counted periodic replicated share-{25,4}{,-index}:4:32
     # A page ahead of range tombstones may cost twice as much as one without them.
     counted periodic anybody threads{,-before-ranges}:32:4096 flush threads{,-before-ranges}:32:4096

@@ -8,7 +8,8 @@ import SimulatedHost
 import Storage
 import SystemHost
 
-/// `martlet-measure SYNC FOLDER anybody|role|replicated|shards=N STEP…`: drives one connection's session inside the process;
+/// `martlet-measure SYNC FOLDER anybody|quiet|role|replicated|shards=N STEP…`: drives one connection's session inside the
+/// process; with `quiet` while the node's periodic work is held;
 /// with `role` that of somebody who has logged in and may do nothing else; with `shards` one on each shard, at the same time and for
 /// the rows of that shard; with `replicated` at QUORUM, on three simulated replicas.
 /// A step is `KIND:BURST:COUNT[:READS]`, or `flush`.
@@ -21,7 +22,8 @@ import SystemHost
 enum Measure {
     static func main() {
         guard let order = MeasureOrder(CommandLine.arguments) else {
-            let usage = "periodic|batch|group FOLDER anybody|role|replicated|shards=N KIND:BURST:COUNT[:READS]|flush…"
+            let usage =
+                "periodic|batch|group FOLDER anybody|quiet|role|replicated|shards=N KIND:BURST:COUNT[:READS]|flush…"
             _ = Terminal.write("usage: martlet-measure \(usage)\n", to: .error)
             exit(64)
         }
@@ -29,7 +31,10 @@ enum Measure {
         // Callgrind is about a hundred times slower than the CPU. With time slices of the usual length, the number of polls
         // for each request would depend on the machine.
         let system = OperatingSystem(loopCount: order.shardCount, diskThreadCount: 4, longestSlice: .milliseconds(100))
-        let host: Host = system.host
+        let real: Host = system.host
+        let host: Host = Host(
+            time: order.holdsTimers ? HeldTimers(real.time) : real.time, entropy: real.entropy, disk: real.disk,
+            network: real.network, background: real.background, loops: real.loops, passwords: real.passwords)
         let end = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
         sem_init(end, 0, 0)
         let place = UInt(bitPattern: end)
@@ -146,6 +151,8 @@ enum Measure {
                 try await client.send(bursts, max(1, min(step.count / 8, MeasuredKind.rowCount)), step.burst)
                 loads.append((client, bursts))
             }
+            let timers: HeldTimers? = host.time as? HeldTimers
+            timers?.hold()
             let before: UInt64 = host.time.monotonicNanoseconds
             _ = getppid()
             try await withThrowingDiscardingTaskGroup { group in
@@ -154,6 +161,7 @@ enum Measure {
                 }
             }
             _ = getpgrp()
+            timers?.release()
             extendLifetime(loads)
             let each: UInt64 = (host.time.monotonicNanoseconds - before) / UInt64(step.count)
             _ = Terminal.write("\(step.name), \(step.burst) at once: \(each) ns each\n")
@@ -185,6 +193,7 @@ struct MeasureOrder: Sendable {
     let folder: String
     /// Whether the client logs in and is held to what it has been granted.
     let hasRole: Bool
+    let holdsTimers: Bool
     let nodeCount: Int
     let shardCount: Int
     /// Nil brings all rows into files.
@@ -195,6 +204,7 @@ struct MeasureOrder: Sendable {
         self.sync = arguments[1]
         self.folder = arguments[2]
         self.hasRole = arguments[3] == "role"
+        self.holdsTimers = arguments[3] == "quiet"
         self.nodeCount = arguments[3] == "replicated" ? 3 : 1
         self.shardCount = max(1, Int(arguments[3].trimmingPrefix("shards=")) ?? 1)
         for text in arguments[4...] {
