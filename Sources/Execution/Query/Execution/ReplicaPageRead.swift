@@ -347,7 +347,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         request.pushdown = proxy.pushdown(of: command.isSingleRow ? nil : statement, for: run, level)
         let neededCount: Int = min(run.rowCountToFetch, sizing.rowLimit)
         do {
-            return try await fetchWholePartitions(request, for: part)
+            return try await fetchWholePartitions(&request, for: part)
         } catch let error as CQLError where TombstoneReport.isCause(of: error) {
             guard ShortReads(run).mayExceed(neededCount, in: request) else { throw error }
             trace?.add("The tombstones may be beyond the rows that are needed: reading only those")
@@ -356,8 +356,9 @@ final class ReplicaPageRead: @unchecked Sendable {
         }
     }
 
-    private func fetchWholePartitions(_ first: PageRequest, for part: PlacedRead) async throws -> MergedPage {
-        var request: PageRequest = first
+    /// Raises the request's row limit after each short read.
+    private func fetchWholePartitions(_ request: inout PageRequest, for part: PlacedRead) async throws -> MergedPage {
+        let target: Int = request.rowLimit
         while true {
             try read.cancellation?.check()
             if aggregation?.hasEnded == true { throw CancellationError() }
@@ -365,7 +366,7 @@ final class ReplicaPageRead: @unchecked Sendable {
             if page.summary == nil, request.pushdown?.statement.isEmpty == false, page.byteCount >= 4 << 10 {
                 trace?.add("No replica has filtered or aggregated this page of \(page.byteCount) bytes")
             }
-            if let usable = try ShortReads(run).usablePart(of: page, for: request, target: first.rowLimit) {
+            if let usable = try ShortReads(run).usablePart(of: page, for: request, target: target) {
                 return usable
             }
             request.rowLimit = min(SelectRun.maximumInnerPageSize, request.rowLimit * 4)

@@ -23,12 +23,12 @@ struct ShortReads {
         return min(count, SelectRun.maximumInnerPageSize, sizing.rowLimit)
     }
 
-    /// Whether a range may be read beyond the rows that are needed, even if its replicas agree.
+    /// Whether a request may read beyond the rows that are needed, even if its replicas agree.
     func mayExceed(_ neededCount: Int, in request: PageRequest) -> Bool {
-        guard case .range = request.command.partitions, neededCount < SelectRun.maximumInnerPageSize else {
-            return false
-        }
-        return request.rowLimit > neededCount || rejectsStaticRows
+        guard neededCount < SelectRun.maximumInnerPageSize else { return false }
+        if request.rowLimit > neededCount { return true }
+        guard case .range = request.command.partitions else { return false }
+        return rejectsStaticRows
     }
 
     /// A partition with only a static row counts on a replica, but fails a condition on clustering columns.
@@ -44,19 +44,17 @@ struct ShortReads {
         guard case .one = request.command.partitions else {
             return try usablePart(ofRange: page, upTo: covered, for: request, target: target)
         }
-        guard covered.clustering != nil, page.pages.count > 1 || mayHaveDroppedCells || run.plan.table.views.isView
-        else { return page }
+        guard covered.clustering != nil, mayHaveHiddenRows(page) else { return page }
         return try run.rowCounts(of: page).live < target ? nil : page
     }
 
     private func usablePart(ofRange page: MergedPage, upTo covered: ReadMark, for request: PageRequest, target: Int)
         throws -> MergedPage?
     {
-        let (table, isMerged): (CompiledTable, Bool) = (run.plan.table, page.pages.count > 1)
-        let endsInside: Bool = covered.clustering != nil && !table.clustering.isEmpty
+        let endsInside: Bool = covered.clustering != nil && !run.plan.table.clustering.isEmpty
         let quota: Int = run.limits.perPartitionLimit
         let exceedsQuota: Bool = quota < Int(Int32.max) && request.partitionRowLimit == nil
-        guard rejectsStaticRows || endsInside && (isMerged || exceedsQuota) else { return page }
+        guard rejectsStaticRows || endsInside && (exceedsQuota || mayHaveHiddenRows(page)) else { return page }
         var (lastWhole, countBeforeCut): (ReadMark?, Int?) = (nil, nil)
         let liveCount: Int = try run.rowCounts(of: page) { cursor, earlierCount in
             if covered.key.elementsEqual(cursor.key) {
@@ -69,7 +67,14 @@ struct ShortReads {
         if rejectsStaticRows, 2 * liveCount < target { return nil }
         let fillsPage: Bool = liveCount >= target && (!exceedsQuota || lastWhole == nil)
         if !endsInside || fillsPage || liveCount - (countBeforeCut ?? liveCount) >= quota { return page }
+        // Omitted tombstones are counted for the whole page, so those of a partition that is cut off would count twice.
+        if page.omittedTombstoneCount > 0 { return nil }
         return lastWhole.map { MergedPage(pages: page.pages, covered: $0) }
+    }
+
+    /// Whether a replica may have counted rows that are not live for the coordinator.
+    private func mayHaveHiddenRows(_ page: MergedPage) -> Bool {
+        page.pages.count > 1 || mayHaveDroppedCells || run.plan.table.views.isView
     }
 
     /// A table restored from a snapshot does not list all its dropped columns, but their IDs stay reserved.

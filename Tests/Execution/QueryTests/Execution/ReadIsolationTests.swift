@@ -93,6 +93,23 @@ import Testing
         #expect(count == 0)
     }
 
+    /// Before format 16, a replica counts the rows whose only cells are dropped.
+    @Test(arguments: [FormatVersion.first, .newest])
+    func aScanPastRowsOfADroppedColumnSeesAWriteWhole(formats: FormatVersion) throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, formats: formats, "CREATE TABLE ks.t (k int, c int, old int, x int, PRIMARY KEY (k, c))")
+        let rows = "k = 0 AND c IN (3, 4, 5, 6, 7, 8, 9, 10)"
+        try cluster.run("UPDATE t SET old = 1 WHERE k = 0 AND c IN (0, 1, 2)", .all)
+        try cluster.run("UPDATE t SET x = 0 WHERE \(rows)", .all)
+        try cluster.change("ALTER TABLE t DROP old", formats: formats)
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(1), maximum: .milliseconds(4))
+        let count = try tornReadCount("SELECT x FROM t LIMIT 6", pageSize: 100, in: cluster) {
+            "UPDATE t SET x = \($0) WHERE \(rows)"
+        }
+        #expect(count == 0)
+    }
+
     private func randomQuery(_ random: inout SeededGenerator) -> String {
         func pick(_ choices: String...) -> String { choices[random.below(choices.count)] }
         let (first, count) = (random.below(8), 1 + random.below(20))

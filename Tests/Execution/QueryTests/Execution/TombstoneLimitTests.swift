@@ -62,6 +62,29 @@ import Testing
         #expect(failsForTombstones(text + "4", cluster))
     }
 
+    /// A replica counts the static rows of partitions 5 and 1, so its first page ends inside partition 3, which is read again.
+    @Test func aPartitionThatIsReadAgainCountsOnce() throws {
+        var limits = QueryLimits()
+        limits.tombstoneFailureCount = 10
+        let cluster = try ClusterUnderTest(
+            limits: limits, formats: .newest, "CREATE TABLE ks.t (k int, c int, s int STATIC, PRIMARY KEY (k, c))")
+        for key in [5, 1] { try cluster.run("UPDATE t SET s = 1 WHERE k = \(key)", .all) }
+        for row in 0..<16 { try cluster.run("INSERT INTO t (k, c) VALUES (3, \(row))", .all) }
+        for row in 0..<6 { try cluster.run("DELETE FROM t WHERE k = 3 AND c = \(row)", .all) }
+        #expect(try cluster.rows("SELECT c FROM t WHERE c >= 0 LIMIT 8 ALLOW FILTERING") == (6..<14).map(String.init))
+    }
+
+    /// Before format 16, a replica counts the rows of a dropped column, so it is asked again for more rows than are needed.
+    @Test func tombstonesBeyondTheRowsOfAShortReadDoNotCount() throws {
+        let cluster = try cluster(3)
+        try cluster.change("ALTER TABLE t ADD old int", formats: .first)
+        try cluster.run("UPDATE t SET old = 1 WHERE k = 1 AND c IN (0, 1, 2)", .all)
+        for row in 3..<14 { try cluster.run("INSERT INTO t (k, c, v) VALUES (1, \(row), 1)", .all) }
+        try insertNulls(cluster, key: 1, rows: 14..<30)
+        try cluster.change("ALTER TABLE t DROP old", formats: .first)
+        #expect(try cluster.rows("SELECT c FROM t WHERE k = 1 LIMIT 7") == (3..<10).map(String.init))
+    }
+
     @Test(arguments: [1, 3]) func eachPartitionOfAnInHasItsOwnLimit(nodes: Int) throws {
         let cluster = try cluster(nodes)
         for key in 0..<40 { try insertNulls(cluster, key: key, rows: 0..<2) }
