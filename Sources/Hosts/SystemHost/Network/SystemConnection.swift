@@ -45,6 +45,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     /// Whether data can flow. Always true without TLS. With TLS, false until the handshake completes.
     private var isReady = true
     private var opensWhenReady = false
+    /// Such handlers queue a copy of the output.
+    private var hasTLSHandlers: Bool = false
     /// Fulfilled when the handshake completes.
     private var ready: EventLoopPromise<Void>?
     private(set) var encryptionProtocol: String?
@@ -61,6 +63,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     ///   `opened` is called before the handshake.
     func awaitSecurity(_ ready: EventLoopPromise<Void>?) {
         isReady = false
+        hasTLSHandlers = true
         opensWhenReady = ready != nil
         self.ready = ready
     }
@@ -107,7 +110,16 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     private func flush(_ context: ChannelHandlerContext) {
         unflushedByteCount = 0
         context.flush()
-        if !awaitsDrain, queuedByteCount > 0 { awaitDrain(context) }
+        if !awaitsDrain, !reclaimSendBuffer(), queuedByteCount > 0 { awaitDrain(context) }
+    }
+
+    /// Returns true if the kernel has accepted the last write, and therefore all earlier ones. This costs a small fraction of
+    /// `queuedByteCount`: the channel shares the buffer's storage until it is sent, so clearing it earlier moves it.
+    private func reclaimSendBuffer() -> Bool {
+        guard !hasTLSHandlers, sendBuffer.readableBytes > 0 else { return false }
+        let address: UInt = sendBuffer.withVeryUnsafeBytes { UInt(bitPattern: $0.baseAddress) }
+        sendBuffer.clear()
+        return sendBuffer.withVeryUnsafeBytes { UInt(bitPattern: $0.baseAddress) } == address
     }
 
     /// Calls `drained` if the owner expects it. Output written during a read is flushed after the read. The owner may

@@ -143,6 +143,26 @@ let streamRules: [Rule] = [
         #expect(drained == 1 && left == 0)
         await pair.end()
     },
+    Rule("small messages count as unsent once the other side stops reading, and arrive intact") { host, _ in
+        let pair = try await StreamPair(host)
+        await on(pair.server.loop) { pair.server.connection?.pauseReading() }
+        let (size, limit) = (16 << 10, 2_048)
+        var (count, unsent) = (0, 0)
+        while unsent < 4 * size, count < limit {
+            await pair.client.send([UInt8](repeating: UInt8(truncatingIfNeeded: count), count: size))
+            unsent = await on(pair.client.loop) { pair.client.connection?.unsentByteCount ?? 0 }
+            count += 1
+        }
+        #expect(unsent >= 4 * size && unsent <= count * size)
+        await on(pair.server.loop) { pair.server.connection?.resumeReading() }
+        await pair.server.wait { [count] in $0.bytes.count == count * size }
+        await pair.client.wait { $0.drainedCount > 0 }
+        let isIntact: Bool = await on(pair.server.loop) {
+            pair.server.bytes.indices.allSatisfy { pair.server.bytes[$0] == UInt8(truncatingIfNeeded: $0 / size) }
+        }
+        #expect(isIntact)
+        await pair.end()
+    },
     Rule("who has seen that bytes have not left is told when they have, though they leave all at once") { host, _ in
         let pair = try await StreamPair(host) { owner in
             owner.reaction = { connection in
