@@ -1,6 +1,7 @@
 package import CommitLog
 package import DataModel
 package import Environment
+package import Primitives
 package import Tables
 
 /// A table on one shard, as its indexes see it. It is confined to the shard's event loop.
@@ -12,6 +13,12 @@ package protocol IndexedTable: AnyObject, Sendable {
 
     /// Starts a read that is not counted in the table's statistics.
     func unmeteredCursor(_ command: ReadCommand, selecting selection: CellSelection?) -> ReadCursor
+
+    /// Reads a column of one row without a cursor, and without counting the read.
+    ///
+    /// - Returns: the row, which is empty if there is none and valid until the next read or write. Nil if a cursor is needed.
+    func unmeteredRow(at rowKey: IndexedRowKey, column: UInt16, nowSeconds: Int64, scratch: inout ByteWriter)
+        -> UnsafeRawBufferPointer?
 }
 
 /// The shard on which indexes are built and searched. It is confined to its event loop.

@@ -21,8 +21,10 @@ struct VectorSearchRead {
         var divisor: Int = rounds.shardCount
         while rounds.advance() {
             // Every shard returns this many, and some are stale. A failed round suggests that few shards have the nearest.
-            let share: Int = max(min(rowCount, 100), rounds.count / divisor) + min(24, max(0, rounds.count - rowCount))
-            let count: Int = min(CandidateRounds.maximumCount, share + share / 4 + 4)
+            let share: Int = max(min(rowCount, 100), rounds.count / divisor)
+            // One margin serves for stale entries and for an uneven spread over the shards.
+            let margin: Int = max(share / 4, min(24, rounds.count - rowCount)) + 4
+            let count: Int = min(CandidateRounds.maximumCount, share + margin)
             divisor = max(1, divisor / 4)
             var request: IndexCommand = IndexCommand(
                 index: target.id, terms: [], partitions: command.partitions, placeLimit: count)

@@ -251,6 +251,7 @@ private struct BestRows {
     private(set) var all: [RankedRowKey] = []
     /// A row with exactly this score can still win by its ring position.
     private(set) var threshold: Float = 0
+    private var isTrimmed: Bool = true
 
     init(limit: Int) {
         self.limit = limit
@@ -258,10 +259,13 @@ private struct BestRows {
 
     mutating func add(_ score: Float, _ rowKey: [UInt8]) {
         all.append(RankedRowKey(score: score, rowKey: rowKey))
+        isTrimmed = false
         if all.count >= 2 * limit { trim() }
     }
 
     mutating func trim() {
+        if isTrimmed { return }
+        isTrimmed = true
         all = RankedRowKey.best(all, limit: limit)
         if all.count == limit { threshold = all[limit - 1].score }
     }

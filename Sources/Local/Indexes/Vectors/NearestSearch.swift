@@ -1,6 +1,7 @@
 package import CommitLog
 import DataModel
 import Environment
+import Primitives
 import Tables
 
 /// An approximate nearest-neighbor search of a vector index. It scans the newest vectors in memory. In each index file
@@ -112,9 +113,10 @@ package struct NearestSearch {
         let entries: [NeighborCandidate] = try neighbors.nearest()
         guard neighbors.hasDuplicates else { return answer(entries, count, isTruncated: neighbors.isTruncated) }
         var current: [NeighborCandidate] = []
+        var numbers: [Float] = []
         for (number, entry) in entries.enumerated() {
             if number % NearestSearch.rowsPerYield == NearestSearch.rowsPerYield - 1 { await pacer.yield() }
-            if let distance = try await currentDistance(of: entry.rowKey) {
+            if let distance = try await currentDistance(of: entry.rowKey, &numbers) {
                 let before: Int = current.lastIndex { $0.distance <= distance } ?? -1
                 current.insert((distance, entry.rowKey), at: before + 1)
                 if current.count > count + 1 { current.removeLast() }
@@ -172,14 +174,22 @@ package struct NearestSearch {
     }
 
     /// Returns the distance to the row's current vector, or nil if it has none.
-    private func currentDistance(of rowKey: IndexedRowKey) async throws(StorageError) -> Float? {
+    private func currentDistance(of rowKey: IndexedRowKey, _ numbers: inout [Float]) async throws(StorageError)
+        -> Float?
+    {
+        if let column = index.target.column, !index.target.namesPartitions {
+            var scratch: ByteWriter = .unallocated()
+            if let row = table.unmeteredRow(at: rowKey, column: column, nowSeconds: nowSeconds, scratch: &scratch) {
+                defer { withExtendedLifetime(scratch) {} }
+                return try distance(of: row, &numbers)
+            }
+        }
         let cursor: ReadCursor = table.unmeteredCursor(
             ReadCommand(
                 partitions: .one(token: rowKey.token, key: rowKey.key),
                 slices: [rowKey.clustering.isEmpty ? .everything : .row(rowKey.clustering)],
                 columns: index.target.column.map { [$0] }),
             selecting: index.target.column.map { CellSelection(wholeColumns: [$0], nowSeconds: nowSeconds) })
-        var numbers: [Float] = []
         while true {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { return nil }
@@ -195,9 +205,19 @@ package struct NearestSearch {
     private func distance(
         of cursor: ReadCursor, at step: ReadCursor.Step, _ numbers: inout [Float]
     ) throws(StorageError) -> Float? {
-        guard let value = try index.target.value(of: cursor, at: step), value.count == queryVector.numbers.count * 4,
-            try !index.target.expiry(of: cursor).hasPassed(at: nowSeconds)
-        else { return nil }
+        guard step == (index.target.namesPartitions ? .partition : .row) else { return nil }
+        return try distance(of: index.target.namesPartitions ? cursor.staticRow : cursor.row, &numbers)
+    }
+
+    private func distance(of row: UnsafeRawBufferPointer, _ numbers: inout [Float]) throws(StorageError) -> Float? {
+        let value: UnsafeRawBufferPointer
+        do throws(DecodingError) {
+            guard !row.isEmpty, let range = try index.target.value(in: row.bytes),
+                range.count == queryVector.numbers.count * 4,
+                try !index.target.expiry(of: row.bytes).hasPassed(at: nowSeconds)
+            else { return nil }
+            value = UnsafeRawBufferPointer(rebasing: row[range])
+        } catch { throw .decoding(error) }
         numbers.removeAll(keepingCapacity: true)
         VectorMath.append(value, isNormal: queryVector.similarity == .cosine, to: &numbers)
         return numbers.withUnsafeBytes { $0.baseAddress.map { queryVector.distance(to: $0) } ?? .infinity }

@@ -54,13 +54,40 @@ extension TableStore {
         }
     }
 
+    package func unmeteredRow(at rowKey: IndexedRowKey, column: UInt16, nowSeconds: Int64, scratch: inout ByteWriter)
+        -> UnsafeRawBufferPointer?
+    {
+        guard canReadWithoutCursor(rowKey.token) else { return nil }
+        // `find` counts filter passes, and undoes a read count.
+        let earlier: TableCounters = counters
+        defer { counters = earlier }
+        // The cursor encounters an error again, and reports it.
+        let result: SingleRowResult? = rowKey.key.withUnsafeBytes { key in
+            rowKey.clustering.withUnsafeBytes { clustering in
+                let target: RowReadTarget = RowReadTarget(
+                    token: rowKey.token, key: key, clustering: clustering, columns: [column], nowSeconds: nowSeconds)
+                return try? find(target, shard, &scratch)
+            }
+        }
+        guard let result else { return nil }
+        switch result {
+        case .none: return UnsafeRawBufferPointer(start: nil, count: 0)
+        case .row(let row): return row
+        case .needsCursor: return nil
+        }
+    }
+
+    @inline(__always)
+    private func canReadWithoutCursor(_ token: Token) -> Bool {
+        frozen.count <= 1 && rangeState.refused.isEmpty && (!hasHiddenRows || !hiddenTokens.contains(token))
+    }
+
     @inline(__always)
     private func read(_ target: RowReadTarget, _ scratch: inout ByteWriter) throws(StorageError) -> SingleRowResult {
         // Load it once, because each access to an unowned reference costs reference counting.
         let shard: ShardStore = self.shard
         shard.mustBeOnLoop()
-        guard frozen.count <= 1, rangeState.refused.isEmpty, !hasHiddenRows || !hiddenTokens.contains(target.token)
-        else { return .needsCursor }
+        guard canReadWithoutCursor(target.token) else { return .needsCursor }
         counters.readCount &+= 1
         if RecentRequests.includes(counters.readCount) { shard.sampleRequest(id, target.token, target.key) }
         if let sampler = shard.sampler { sampler.recordRead(id, target.key) }
