@@ -6,12 +6,16 @@ extension ReadCommand {
     package func rows(at rowKeys: [IndexedRowKey], namesPartitions: Bool) -> [ReadCommand] {
         var commands: [ReadCommand] = []
         commands.reserveCapacity(rowKeys.count)
+        // Each use of `self` in the loop would copy the whole command.
+        let commonSlices: [ClusteringSlice]? = firstPartitionSlices == nil ? self.slices : nil
+        let (columns, selectsRows): ([UInt16]?, Bool) = (self.columns, !self.slices.isEmpty)
         var first = 0
         while first < rowKeys.count {
             let firstMatch: IndexedRowKey = rowKeys[first]
             var end: Int = first + 1
             while end < rowKeys.count, rowKeys[end].key == firstMatch.key { end += 1 }
-            var slices: [ClusteringSlice] = firstMatch.key.withUnsafeBytes { self.slices(of: firstMatch.token, $0) }
+            var slices: [ClusteringSlice] =
+                commonSlices ?? firstMatch.key.withUnsafeBytes { self.slices(of: firstMatch.token, $0) }
             if !namesPartitions, !firstMatch.clustering.isEmpty {
                 let selected: [IndexedRowKey] = rowKeys[first..<end].filter {
                     ReadCommand.isRow($0.clustering, in: slices)
@@ -19,7 +23,7 @@ extension ReadCommand {
                 slices = selected.map { .row($0.clustering) }
             }
             first = end
-            if slices.isEmpty, !self.slices.isEmpty { continue }
+            if slices.isEmpty, selectsRows { continue }
             commands.append(
                 ReadCommand(
                     partitions: .one(token: firstMatch.token, key: firstMatch.key), slices: slices, columns: columns))

@@ -88,7 +88,9 @@ public final class RowSlots {
         var reader = try RowReader(span)
         if let marker = reader.marker, marker.isLive(at: now) { isLive = true }
         if keepsWritten { try readWrittenKeys(span) }
-        if !hasReaddedColumns { try reader.move(to: fillPlain(bytes, from: reader.offset, reader.baseTimestamp)) }
+        if !hasReaddedColumns {
+            try reader.move(to: fillPlain(bytes, from: reader.offset, reader.baseTimestamp, now: now))
+        }
         var tombstones = RowTombstones(graceStart: graceStart(at: now))
         while let cell = try reader.next() {
             guard cell.isLive(at: now) else {
@@ -124,11 +126,11 @@ public final class RowSlots {
     /// The time, in seconds, before which tombstones are past `gc_grace_seconds`.
     func graceStart(at now: Int64) -> Int64 { GracePeriod(seconds: graceSeconds).start(at: now) }
 
-    /// Decodes the leading cells that have no TTL, no cell path and the row's timestamp. That covers all cells of most
+    /// Decodes the leading live cells that have no cell path and the row's timestamp. That covers all cells of most
     /// rows, at a fraction of the cost of `RowReader`.
     ///
     /// - Returns: the offset of the first other cell, or the end of the row.
-    private func fillPlain(_ bytes: UnsafeRawBufferPointer, from start: Int, _ timestamp: Int64) -> Int {
+    private func fillPlain(_ bytes: UnsafeRawBufferPointer, from start: Int, _ timestamp: Int64, now: Int64) -> Int {
         guard let base = bytes.baseAddress else { return start }
         let end: Int = bytes.count
         var offset: Int = start
@@ -137,10 +139,21 @@ public final class RowSlots {
             values.withUnsafeMutableBufferPointer { values in
                 while end &- offset >= 4 {
                     let header = UInt32(bigEndian: unsafe base.loadUnaligned(fromByteOffset: offset, as: UInt32.self))
-                    // The column ID, no flags, and a length of one or two bytes.
-                    guard header & 0xFF00 == 0 else { return }
+                    // The column ID, the flags, and a length of one or two bytes.
                     var length = Int(header & 0xFF)
                     var valueOffset: Int = offset &+ 4
+                    var expires: Int64 = .max
+                    if header & 0xFF00 != 0 {
+                        // The TTL and the expiration time precede the length.
+                        guard header & 0xFF00 == UInt32(CellFlags.expiring.rawValue) << 8, end &- offset >= 16 else {
+                            return
+                        }
+                        expires = Int64(
+                            bigEndian: unsafe base.loadUnaligned(fromByteOffset: offset &+ 7, as: Int64.self))
+                        guard now < expires else { return }
+                        length = Int(unsafe base.load(fromByteOffset: offset &+ 15, as: UInt8.self))
+                        valueOffset = offset &+ 16
+                    }
                     if length >= 0x80 {
                         guard length < 0xC0, valueOffset < end else { return }
                         length =
@@ -154,7 +167,7 @@ public final class RowSlots {
                         hasLiveCell = true
                         values[slotByID[column]] = SlotValue(
                             offset: valueOffset, byteCount: length, isAssembled: false, timestamp: timestamp,
-                            expires: .max)
+                            expires: expires)
                     }
                     offset = valueOffset &+ length
                 }

@@ -346,6 +346,7 @@ package final class SelectRun: @unchecked Sendable {
             for index in all.indices where !all[index].isAlternative {
                 guard try compare(at: index) ?? matches(all[index], at: index, &words) else { return false }
             }
+            if plan.restrictions.disjunctions.isEmpty { return true }
             return try plan.restrictions.disjunctions.allSatisfy {
                 try $0.holds { try compare(at: $0) ?? matches(all[$0], at: $0, &words) }
             }

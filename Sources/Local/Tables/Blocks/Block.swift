@@ -151,6 +151,7 @@ package final class Block: CachedPart, @unchecked Sendable {
     var firstPosition: BlockRowPosition? { firstRowPosition(after: -1) }
 
     /// Returns the row after `position`, crossing segment boundaries, or nil at the end of the block.
+    @inline(__always)
     func position(after position: BlockRowPosition) -> BlockRowPosition? {
         let segment: BlockSegment = self.segment(position.segment)
         if position.row + 1 < segment.rowCount {
@@ -160,6 +161,7 @@ package final class Block: CachedPart, @unchecked Sendable {
         return firstRowPosition(after: position.segment)
     }
 
+    @inline(__always)
     private func firstRowPosition(after segmentIndex: Int) -> BlockRowPosition? {
         var index: Int = segmentIndex + 1
         while index < segmentCount {

@@ -16,6 +16,7 @@ package struct BlockLocation: Equatable, Sendable {
 
     /// Decodes a location encoded by `write`. The caller has validated the enclosing block. A location outside the file
     /// is detected when the block is fetched.
+    @inline(__always)
     package init(_ body: UnsafeRawBufferPointer) {
         guard let start = body.baseAddress, body.count >= 2, let end = body.baseAddress?.advanced(by: body.count),
             let (offset, rest) = loadCheckedVint(start, end: end),
@@ -196,6 +197,7 @@ private func loadLongVint(_ cursor: inout UnsafeRawPointer, _ first: UInt8) -> I
 }
 
 /// Reads a variable-length integer from unvalidated bytes. Returns nil if it extends past `end` or is negative.
+@inline(__always)
 func loadCheckedVint(_ start: UnsafeRawPointer, end: UnsafeRawPointer) -> (value: Int, next: UnsafeRawPointer)? {
     guard start < end else { return nil }
     let extra: Int = (~start.load(as: UInt8.self)).leadingZeroBitCount

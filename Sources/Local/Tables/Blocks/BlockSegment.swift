@@ -151,6 +151,7 @@ package struct BlockSegment {
     }
 
     /// The body of row `index`, which must exist.
+    @inline(__always)
     func body(of index: Int) -> UnsafeRawBufferPointer {
         let restart: Int = index / BlockSegment.restartInterval
         var row = BlockRow(at: restartPointer(restart))

@@ -46,6 +46,7 @@ package struct PartitionLane {
     }
 
     /// Continues at the start of the next block. Pass nil if that block is not in memory.
+    @inline(__always)
     mutating func enter(_ next: Block?) {
         (block, index, ordinal) = (next?.directory, 0, next?.ordinal(0) ?? 0)
     }

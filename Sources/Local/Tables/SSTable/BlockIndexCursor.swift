@@ -70,20 +70,22 @@ package struct BlockIndexCursor {
     }
 
     package mutating func next(_ fetcher: inout BlockFetcher) throws(StorageError) -> Movement {
-        try move(&fetcher, { $0.block.position(after: $0.position) }, { $0.firstPosition })
+        try move(&fetcher, { $0.position(after: $1) }, { $0.firstPosition })
     }
 
     package mutating func previous(_ fetcher: inout BlockFetcher) throws(StorageError) -> Movement {
-        try move(&fetcher, { $0.block.position(before: $0.position) }, { $0.lastPosition })
+        try move(&fetcher, { $0.position(before: $1) }, { $0.lastPosition })
     }
 
     /// Moves sideways at the lowest possible level, then descends along one edge.
+    @inline(__always)
     private mutating func move(
-        _ fetcher: inout BlockFetcher, _ neighbor: (Step) -> BlockRowPosition?, _ side: (Block) -> BlockRowPosition?
+        _ fetcher: inout BlockFetcher, _ neighbor: (Block, BlockRowPosition) -> BlockRowPosition?,
+        _ side: (Block) -> BlockRowPosition?
     ) throws(StorageError) -> Movement {
         var level: Int = path.count - 1
         while level >= 0 {
-            if let position = neighbor(path[level]) {
+            if let position = neighbor(path[level].block, path[level].position) {
                 if level == Int(tree.height) - 1 {
                     path[level].position = position
                     return .moved(BlockLocation(position.body))

@@ -152,12 +152,11 @@ package final class SSTableCursor: SourceCursor {
     package func extend(_ lane: inout PartitionLane, for batch: RowBatch) {
         guard !hasLeftBlock, let left = block, batch.hold(left) else { return }
         stage = .advance
-        var next: Block?
-        if let movement = try? indexCursor.next(&fetcher), apply(movement, .first), case .fetch = stage {
-            next = try? fetcher.block(location)
-        }
+        guard let movement = try? indexCursor.next(&fetcher), apply(movement, .first), case .fetch = stage,
+            let next = try? fetcher.block(location)
+        else { return lane.enter(nil) }
         lane.enter(next)
-        if let next { block = next }
+        block = consume next
     }
 
     package func follow(_ lane: PartitionLane) {

@@ -154,6 +154,7 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
         }
     }
 
+    @inline(__always)
     private func finish(_ end: End) {
         self.end = end
         if reply.count > ReadMemory.smallByteCount {

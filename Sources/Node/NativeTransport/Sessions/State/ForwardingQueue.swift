@@ -25,7 +25,7 @@ struct ForwardingQueue {
         guard !byShard[shard].isEmpty else { return nil }
         let requests: [ForwardedRequest] = byShard[shard]
         byShard[shard] = []
-        byShard[shard].reserveCapacity(min(requests.count, 64))
+        byShard[shard].reserveCapacity(min(2 * requests.count, 64))
         return requests
     }
 }
