@@ -143,10 +143,10 @@ extension TableStore {
             }
             hasNewData = true
             if fileCount == RowScratch.fileLimit || versions.isFull { return needsCursor() }
-            guard try lookUp(into: sstable, target, shard, fileCount, &versions) else { return needsCursor() }
+            guard try versions.add(sstable, target, shard, fileCount) else { return needsCursor() }
             fileCount += 1
         }
-        if hasLargeRows, try !decidesLiveness(versions, fileCount, target) { return needsCursor() }
+        if hasLargeRows, try !versions.decidesLiveness(target, shard, fileCount) { return needsCursor() }
         shard.lastFileCount = fileCount
         counters.recordFilterPasses(fileCount, falsePositiveCount: versions.falsePositiveCount)
         shard.lastShadow = versions.shadow
@@ -159,58 +159,10 @@ extension TableStore {
         return row.isEmpty ? .none : .row(row)
     }
 
-    /// Returns false if the row's liveness depends on elements that the lookups have left out.
-    @inline(never)
-    private func decidesLiveness(_ versions: RowVersions, _ fileCount: Int, _ target: RowReadTarget)
-        throws(StorageError) -> Bool
-    {
-        let gaps: [RowGap] = shard.rows.lookups.prefix(fileCount).compactMap(\.gap)
-        guard !gaps.isEmpty, let columns = target.columns else { return true }
-        let selection: CellSelection = CellSelection(wholeColumns: columns, nowSeconds: target.nowSeconds)
-        shard.rows.fold.begin(shadow: versions.shadow)
-        for index in 0..<versions.count { try shard.rows.fold.add(versions.rows[index]) }
-        if try shard.rows.fold.finish(decidedBy: selection, gaps: gaps) != nil {
-            return true
-        }
-        shard.cache.missing = nil
-        return false
-    }
-
     /// Undoes the read count, because the cursor counts the read.
     private func needsCursor() -> SingleRowResult {
         counters.readCount &-= 1
         return .needsCursor
-    }
-
-    /// Looks up the row in one SSTable. Returns false if a required block is not in memory.
-    private func lookUp(
-        into table: SSTable, _ target: RowReadTarget, _ shard: ShardStore, _ index: Int, _ versions: inout RowVersions
-    ) throws(StorageError) -> Bool {
-        let outcome: RowLookup.Outcome
-        if let clustering = target.clustering {
-            outcome = try table.find(
-                token: target.token, key: target.key, clustering: clustering, columns: target.columns,
-                cache: shard.cache,
-                into: &shard.rows.lookups[index])
-        } else {
-            outcome = try table.findHeader(
-                token: target.token, key: target.key, cache: shard.cache, into: &shard.rows.lookups[index])
-        }
-        switch outcome {
-        case .blocked: return false
-        case .absent:
-            versions.falsePositiveCount &+= 1
-            return true
-        case .present: break
-        }
-        versions.shadow = versions.shadow.merged(with: shard.rows.lookups[index].partitionDeletion)
-        if target.clustering == nil {
-            versions.add(shard.rows.lookups[index].staticRow)
-        } else {
-            versions.shadow = versions.shadow.merged(with: shard.rows.lookups[index].rangeDeletion)
-            versions.add(shard.rows.lookups[index].row)
-        }
-        return true
     }
 }
 
@@ -256,6 +208,54 @@ private struct RowVersions {
             shadow = shadow.merged(with: memtable.deletion(of: partition))
             if let row = try memtable.staticRow(of: partition, scratch: &scratch) { add(row) }
         }
+    }
+
+    /// Looks up the row in one SSTable. Returns false if a required block is not in memory.
+    mutating func add(
+        _ table: SSTable, _ target: RowReadTarget, _ shard: ShardStore, _ index: Int
+    ) throws(StorageError) -> Bool {
+        let outcome: RowLookup.Outcome
+        if let clustering = target.clustering {
+            outcome = try table.find(
+                token: target.token, key: target.key, clustering: clustering, columns: target.columns,
+                cache: shard.cache,
+                into: &shard.rows.lookups[index])
+        } else {
+            outcome = try table.findHeader(
+                token: target.token, key: target.key, cache: shard.cache, into: &shard.rows.lookups[index])
+        }
+        switch outcome {
+        case .blocked: return false
+        case .absent:
+            falsePositiveCount &+= 1
+            return true
+        case .present: break
+        }
+        shadow = shadow.merged(with: shard.rows.lookups[index].partitionDeletion)
+        if target.clustering == nil {
+            add(shard.rows.lookups[index].staticRow)
+        } else {
+            shadow = shadow.merged(with: shard.rows.lookups[index].rangeDeletion)
+            add(shard.rows.lookups[index].row)
+        }
+        return true
+    }
+
+    /// Returns false if the row's liveness depends on elements that the lookups have left out.
+    @inline(never)
+    func decidesLiveness(_ target: RowReadTarget, _ shard: ShardStore, _ fileCount: Int)
+        throws(StorageError) -> Bool
+    {
+        let gaps: [RowGap] = shard.rows.lookups.prefix(fileCount).compactMap(\.gap)
+        guard !gaps.isEmpty, let columns = target.columns else { return true }
+        let selection: CellSelection = CellSelection(wholeColumns: columns, nowSeconds: target.nowSeconds)
+        shard.rows.fold.begin(shadow: shadow)
+        for index in 0..<count { try shard.rows.fold.add(rows[index]) }
+        if try shard.rows.fold.finish(decidedBy: selection, gaps: gaps) != nil {
+            return true
+        }
+        shard.cache.missing = nil
+        return false
     }
 
     /// Whether SSTables with nothing newer than `timestamp` cannot change the result.
