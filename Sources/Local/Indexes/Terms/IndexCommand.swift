@@ -126,7 +126,7 @@ public struct IndexCommand: Hashable, Sendable {
     }
 
     /// Returns the same search for the matches of another lookup.
-    package func searching(_ lookup: IndexLookup) -> IndexCommand {
+    package consuming func searching(_ lookup: IndexLookup) -> IndexCommand {
         var command: IndexCommand = self
         (command.index, command.terms, command.nearestTo) = (lookup.index, lookup.terms, nil)
         command.text = lookup.clauses.map { TextSearch(.matches, clauses: $0) }

@@ -6,7 +6,9 @@ struct IndexMatches: EntryCollector {
     private let limit: Int
     private let filter: RowSet?
     private let wantsNumbers: Bool
-    private var rowKeys: [[UInt8]] = []
+    /// The row keys are ranges of one buffer, which saves an allocation for each.
+    private var rowKeys: [Range<Int>] = []
+    private var bytes: [UInt8] = []
     private var numbers: [UInt64] = []
     /// The exclusive upper bounds for further matches. They are set once there are more than `limit`.
     private var end: [UInt8]?
@@ -18,7 +20,9 @@ struct IndexMatches: EntryCollector {
             max(1, command.placeLimit), command.combination.rows, command.combination.goal == .numbers
         )
         trimCount = limit
-        if !wantsNumbers { rowKeys.reserveCapacity(16) }
+        if wantsNumbers { return }
+        rowKeys.reserveCapacity(16)
+        bytes.reserveCapacity(512)
     }
 
     @inline(__always)
@@ -40,7 +44,7 @@ struct IndexMatches: EntryCollector {
             numbers.append(number)
         } else {
             if end?.withUnsafeBytes({ ByteOrder.compare(rowKey, $0) >= 0 }) == true { return false }
-            if filter?.admits(rowKey) != false { rowKeys.append([UInt8](rowKey)) }
+            if filter?.admits(rowKey) != false { append(rowKey) }
         }
         if rowKeys.count &+ numbers.count > trimCount { trim() }
         return true
@@ -50,21 +54,35 @@ struct IndexMatches: EntryCollector {
     private mutating func trim() {
         trimCount = limit + limit / 2
         if wantsNumbers { return RowSet.normalize(&numbers, &endNumber, limit: limit) }
-        // The entries of one term in one source are already in order.
-        let isAscending: Bool = rowKeys.indices.dropFirst().allSatisfy {
-            ByteOrder.precedes(rowKeys[$0 - 1], rowKeys[$0])
-        }
-        if isAscending, rowKeys.count <= limit { return }
-        if !isAscending { rowKeys.sort { ByteOrder.precedes($0, $1) } }
-        var kept: [[UInt8]] = []
-        for rowKey in rowKeys where kept.last != rowKey {
-            if kept.count == limit {
-                end = rowKey
-                break
+        let (all, ranges): ([UInt8], [Range<Int>]) = (bytes, rowKeys)
+        all.withUnsafeBytes { (all: UnsafeRawBufferPointer) in
+            func rowKey(_ range: Range<Int>) -> UnsafeRawBufferPointer { UnsafeRawBufferPointer(rebasing: all[range]) }
+            func precedes(_ left: Range<Int>, _ right: Range<Int>) -> Bool {
+                ByteOrder.compare(rowKey(left), rowKey(right)) < 0
             }
-            kept.append(rowKey)
+            // The entries of one term in one source are already in order.
+            let isAscending: Bool = ranges.indices.dropFirst().allSatisfy { precedes(ranges[$0 - 1], ranges[$0]) }
+            if isAscending, ranges.count <= limit { return }
+            (bytes, rowKeys) = ([], [])
+            bytes.reserveCapacity(all.count)
+            rowKeys.reserveCapacity(ranges.count)
+            var last: Range<Int>?
+            for range in isAscending ? ranges : ranges.sorted(by: precedes) {
+                if let last, !precedes(last, range) { continue }
+                if rowKeys.count == limit {
+                    end = [UInt8](rowKey(range))
+                    return
+                }
+                append(rowKey(range))
+                last = range
+            }
         }
-        rowKeys = kept
+    }
+
+    @inline(__always)
+    private mutating func append(_ rowKey: UnsafeRawBufferPointer) {
+        rowKeys.append(bytes.count..<(bytes.count &+ rowKey.count))
+        bytes.append(contentsOf: rowKey)
     }
 
     mutating func answer() throws(DecodingError) -> IndexResponse {
@@ -72,7 +90,8 @@ struct IndexMatches: EntryCollector {
         trim()
         var found: [IndexedRowKey] = []
         found.reserveCapacity(rowKeys.count)
-        for rowKey in rowKeys { found.append(try IndexedRowKey(rowKey.span.bytes)) }
+        let all: [UInt8] = bytes
+        for range in rowKeys { found.append(try IndexedRowKey(all.span.bytes.extracting(range))) }
         return .places(found, isComplete: end == nil)
     }
 }
