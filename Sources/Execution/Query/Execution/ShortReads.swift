@@ -68,7 +68,8 @@ struct ShortReads {
         let fillsPage: Bool = liveCount >= target && (!exceedsQuota || lastWhole == nil)
         if !endsInside || fillsPage || liveCount - (countBeforeCut ?? liveCount) >= quota { return page }
         // Omitted tombstones are counted for the whole page, so those of a partition that is cut off would count twice.
-        if page.omittedTombstoneCount > 0 { return nil }
+        // That matters only near the limit, where reading again costs little beside those tombstones.
+        if let limit = request.tombstoneLimit, page.reportedTombstoneCount > limit / 16 { return nil }
         return lastWhole.map { MergedPage(pages: page.pages, covered: $0) }
     }
 

@@ -1,6 +1,8 @@
 import CQL
 import Cluster
 import DataModel
+import Environment
+import Primitives
 import SimulatedHost
 import Testing
 
@@ -63,15 +65,21 @@ import Testing
     }
 
     /// A replica counts the static rows of partitions 5 and 1, so its first page ends inside partition 3, which is read again.
-    @Test func aPartitionThatIsReadAgainCountsOnce() throws {
+    /// Far below the limit, only that partition is read again.
+    @Test(arguments: [10, 100_000]) func aPartitionThatIsReadAgainDoesNotFailAScan(limit: Int) throws {
         var limits = QueryLimits()
-        limits.tombstoneFailureCount = 10
+        limits.tombstoneFailureCount = limit
         let cluster = try ClusterUnderTest(
             limits: limits, formats: .newest, "CREATE TABLE ks.t (k int, c int, s int STATIC, PRIMARY KEY (k, c))")
         for key in [5, 1] { try cluster.run("UPDATE t SET s = 1 WHERE k = \(key)", .all) }
         for row in 0..<16 { try cluster.run("INSERT INTO t (k, c) VALUES (3, \(row))", .all) }
         for row in 0..<6 { try cluster.run("DELETE FROM t WHERE k = 3 AND c = \(row)", .all) }
-        #expect(try cluster.rows("SELECT c FROM t WHERE c >= 0 LIMIT 8 ALLOW FILTERING") == (6..<14).map(String.init))
+        let (text, node) = ("SELECT c FROM t WHERE c >= 0 LIMIT 8 ALLOW FILTERING", try #require(cluster.nodes[0]))
+        #expect(try cluster.rows(text) == (6..<14).map(String.init))
+        let trace = RequestTrace(id: UUID(high: 1, low: 1), source: .loopback(port: 1), host: node.group.host)
+        let context = RequestContext(consistency: .quorum, keyspace: "ks", trace: trace)
+        _ = try cluster.world.run { try await node.execute(text, [], context) }
+        #expect(trace.takeEvents().contains { $0.activity.contains("with a limit of 32 rows") } == (limit == 10))
     }
 
     /// Before format 16, a replica counts the rows of a dropped column, so it is asked again for more rows than are needed.
