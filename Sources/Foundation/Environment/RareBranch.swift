@@ -13,6 +13,7 @@ package enum RareBranch: String, CaseIterable, Sendable {
     case batchReplayed = "batch-replayed"
     case paxosFinishesProposal = "paxos-finishes-proposal"
     case paxosFindsOwnDecision = "paxos-finds-own-decision"
+    case paxosSharesWrite = "paxos-shares-write"
     case paxosOutcomeUnknown = "paxos-outcome-unknown"
     case paxosFollowsPlacement = "paxos-follows-placement"
     case paxosWithholdsDecision = "paxos-withholds-decision"

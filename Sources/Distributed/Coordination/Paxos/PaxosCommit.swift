@@ -1,11 +1,13 @@
 import Cluster
 import DataModel
 import Environment
+import Primitives
 
 /// Sends one Paxos commit to all replicas, counts the acknowledgments, and stores hints for replicas that miss it.
 ///
 ///     decided ─┬─▶ this node ──────────────┐
 ///              ├─▶ replicas that are up ───┴─▶ consistency level met ─▶ the client
+///              ├─▶ one replica of each other datacenter that takes no part ─▶ the rest there
 ///              └─▶ hints for replicas that are down, time out or fail
 ///
 /// It finishes once enough replicas have acknowledged. A hint contains only the mutation; the replica learns of the
@@ -30,6 +32,11 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     /// Whether a success waits for the hint inventory or for all replicas, like that of an `UnlistedWrite`.
     private var isUnlisted: Bool = false
     private var isLevelMet: Bool = false
+    /// The replicas that take part in ballots. They get the commit directly, since the next ballot waits for it.
+    var participants: UInt64 = .max
+    /// The relays, each with the replicas that it sends the commit to.
+    private var relays: [(position: Int, targets: UInt64)] = []
+    private var timeoutMilliseconds: UInt32 = 0
     /// Whether the caller will commit again if this attempt fails on a stale placement.
     var mayBeRetried: Bool = false
     /// Whether this attempt failed on a stale placement and will be retried. The next attempt then stores the hints,
@@ -53,7 +60,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         alive: UInt64, _ view: ClusterView, _ replica: PaxosReplica, _ host: Host, _ loop: any Loop,
         timeoutMilliseconds: UInt32
     ) {
-        messages = view.messages
+        (messages, self.timeoutMilliseconds) = (view.messages, timeoutMilliseconds)
         view.messages.renewClock()
         let mutation: [UInt8] = message.decision.mutation
         if plan.localPosition < 0, hints.noteForeignWrite(mutation.span.bytes), view.localHealth == .healthy {
@@ -67,7 +74,8 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
             change = changes.stamper.resume(mutation)
         }
         timer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) { [self] in deadlinePassed() }
-        for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount) {
+        let relayed: UInt64 = relay(alive: alive, view)
+        for position in Positions(plan.allPositions & ~relayed) {
             let node: NodeID = plan.set.node(at: position)
             if position == plan.localPosition {
                 commitLocally(position, replica, host, loop)
@@ -75,13 +83,62 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
                 hint(node)
                 settle(quorum.replicaFailed(position))
             } else {
-                send(to: node, position, view, timeoutMilliseconds)
+                send(to: position, view.messages)
             }
         }
     }
 
-    private func send(to node: NodeID, _ position: Int, _ view: ClusterView, _ timeoutMilliseconds: UInt32) {
-        let link: PeerLink = view.messages.link(to: node, lane: .data)
+    /// Sends the commit once to each remote datacenter that the consistency level does not wait for.
+    ///
+    /// - Returns: The replicas that this covers.
+    private func relay(alive: UInt64, _ view: ClusterView) -> UInt64 {
+        var covered: UInt64 = 0
+        for group in plan.remoteGroups where group & participants == 0 && (group & alive).nonzeroBitCount > 1 {
+            guard quorum.rule.isMet(by: alive & participants) else { break }
+            let healthy: UInt64 = view.ranking(group & alive, of: plan).healthy
+            let choices: [Int] = Array(Positions(healthy == 0 ? group & alive : healthy))
+            let first: Int = choices[Int(message.decision.ballot.tie % UInt64(choices.count))]
+            covered |= relay(to: group & alive, through: first, view.messages)
+        }
+        return covered
+    }
+
+    private func relay(to positions: UInt64, through first: Int, _ messages: ShardMessages) -> UInt64 {
+        let link: PeerLink = plan.link(at: first, of: messages)
+        let outcome: SendOutcome = link.begin(
+            .paxosForwardedCommit, for: self, tag: UInt64(first), timeoutMilliseconds: timeoutMilliseconds,
+            placement: plan.placement)
+        guard outcome == .ready else { return 0 }
+        var (forwarded, targets): (ForwardedMutation, UInt64) = (ForwardedMutation(to: &link.output), 0)
+        for position in Positions(positions) where position != first {
+            let request: UInt64 = link.expectAnswer(
+                for: self, tag: UInt64(position), timeoutMilliseconds: timeoutMilliseconds)
+            if request == 0 { continue }
+            forwarded.add(plan.set.node(at: position), request, to: &link.output)
+            targets |= 1 << UInt64(position)
+        }
+        forwarded.finish(RawSpan(), to: &link.output)
+        link.output.write(plan.placement)
+        message.write(to: &link.output)
+        link.end()
+        relays.append((first, targets))
+        return targets | 1 << UInt64(first)
+    }
+
+    /// Sends the commit directly to the replicas that a failure may have cut off. Returns whether it concerned one of those.
+    private func bypassRelay(after position: Int) -> Bool {
+        let bit: UInt64 = 1 << UInt64(position & 63)
+        guard let messages, let index = relays.firstIndex(where: { $0.position == position || $0.targets & bit != 0 })
+        else { return false }
+        let cutOff: UInt64 = relays[index].position == position ? relays[index].targets : bit
+        relays[index].targets &= ~cutOff
+        for target in Positions(cutOff & quorum.silent) { send(to: target, messages) }
+        return cutOff & bit != 0
+    }
+
+    private func send(to position: Int, _ messages: ShardMessages) {
+        let node: NodeID = plan.set.node(at: position)
+        let link: PeerLink = messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
             .paxosCommit, for: self, tag: UInt64(position), timeoutMilliseconds: timeoutMilliseconds,
             placement: plan.placement, trace: trace)
@@ -111,16 +168,16 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         settle(quorum.replicaConfirmed(Int(truncatingIfNeeded: tag)))
     }
 
-    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
-        switch failure {
-        case .timedOut: deadlinePassed()
-        case .refused(_, let code, _):
-            if code == TransportFailure.stalePlacement || code == ReplicaFailure.placementMismatch.rawValue {
-                isStale = true
-            }
-            recordFailure(Int(truncatingIfNeeded: tag), node, ReplicaFailure(refusal: code))
-        default: recordFailure(Int(truncatingIfNeeded: tag), node, .nodeDown)
+    func failed(_ tag: UInt64, from _: NodeID, _ failure: MessageFailure) {
+        if case .timedOut = failure { return deadlinePassed() }
+        let position: Int = Int(truncatingIfNeeded: tag)
+        if bypassRelay(after: position) { return }
+        let node: NodeID = plan.set.node(at: position)
+        guard case .refused(_, let code, _) = failure else { return recordFailure(position, node, .nodeDown) }
+        if code == TransportFailure.stalePlacement || code == ReplicaFailure.placementMismatch.rawValue {
+            isStale = true
         }
+        recordFailure(position, node, ReplicaFailure(refusal: code))
     }
 
     private func recordFailure(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) {

@@ -6,7 +6,7 @@ import Storage
 /// Late commits. While a coordinator is paused, others may finish its value, delete the rows and purge the tombstones.
 /// Its commit would then resurrect the rows.
 extension PaxosCoordinator {
-    /// For this long, replicas prevent younger requests from finishing the value (`ProposerPriority`).
+    /// For at least this long, replicas prevent younger requests from finishing the value (`ProposerPriority`).
     private static let pauseNanoseconds: UInt64 = 200_000_000
 
     /// Whether a chosen value must no longer be committed. The proposer of the next value has sent it to all replicas.

@@ -1,6 +1,7 @@
 import Cluster
 import DataModel
 import Environment
+import Storage
 
 /// Serial reads without a ballot (docs/decisions/transactions.md). They take one round trip, write nothing, and disturb
 /// no other request.
@@ -16,6 +17,24 @@ extension PaxosCoordinator {
         run.highest = max(run.highest, round.highest)
         run.received = run.rule.received(round.promised)
         return round.unanimousPage.map { MergedPage(pages: [$0], covered: $0.covered) }
+    }
+}
+
+extension PaxosReplica {
+    /// Answers a prepare without a ballot. The response has no page yet.
+    func readQuietly(_ request: PaxosPrepare, _ state: PaxosState, _ token: Token, now: UInt64) -> (
+        PrepareResponse, LogPosition
+    ) {
+        if request.isHolding {
+            proposerPriority.hold(token, since: request.since, request.roundTime, now: now)
+        } else if state.isQuiet {
+            proposerPriority.endHold(token, since: request.since)
+        }
+        guard state.isQuiet else {
+            return (PrepareResponse(promise: .refused(by: state.floor, isByPriority: false), page: nil), .start)
+        }
+        let promise: PaxosPromise = .promised(accepted: state.accepted, committed: state.committed?.withoutMutation)
+        return (PrepareResponse(promise: promise, page: nil), shard.store.log.lastPosition)
     }
 }
 

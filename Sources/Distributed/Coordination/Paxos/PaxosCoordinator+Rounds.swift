@@ -40,7 +40,7 @@ extension PaxosCoordinator {
 
     func backOff(_ run: PaxosRun) async throws {
         run.contentionCount += 1
-        try await host.time.sleep(for: run.backoff.next(host.entropy, isShort: !run.attempts.isEmpty))
+        try await host.time.sleep(for: run.backoff.next(host.entropy, run.roundTime, isShort: !run.attempts.isEmpty))
     }
 
     // MARK: Prepare
@@ -61,7 +61,9 @@ extension PaxosCoordinator {
         let round: PrepareRound = await prepareRound(
             nextBallot(run), run.request.limited(run.request.read), try participants(run), run)
         run.highest = max(run.highest, round.highest)
+        run.lastingBallot = run.roundTime.isShort ? nil : round.ballot
         if round.isPromised {
+            run.beginTurn(host.time)
             run.request.repeatable?.noteFirstTimestamp(round.firstTimestamp)
             run.truncation = view.messages.checksWrites ? round.pages.values.map(\.truncation).min() : nil
             return round
@@ -70,14 +72,14 @@ extension PaxosCoordinator {
         if round.hasMetOlderRequest { run.hasYielded = true }
         if round.hasOtherPlacement {
             // Either this node has just learned that its metadata is stale, or the replicas soon will.
-            try await host.time.sleep(for: run.backoff.next(host.entropy))
+            try await host.time.sleep(for: run.backoff.next(host.entropy, run.roundTime))
         } else if round.hasRefusal {
             try await backOff(run)
         } else if round.failures.values.contains(where: { $0 != .nodeDown }) {
             throw round.failures.areAllUnresponsive ? run.failure : run.failure(round.failures)
         } else if round.isLost {
             // Connections have just broken, but the nodes may be back immediately.
-            try await host.time.sleep(for: run.backoff.next(host.entropy))
+            try await host.time.sleep(for: run.backoff.next(host.entropy, run.roundTime))
         }
         return nil
     }
@@ -87,8 +89,11 @@ extension PaxosCoordinator {
         let plan: ReplicaPlan = run.plan
         // A keyspace that had no replicas has no owners to read from.
         let gaining: UInt64 = plan.set.isHandedOver || plan.readers == 0 ? 0 : ~plan.readers
+        if view.messages.formats >= .distantRounds {
+            run.roundTime = RoundTime(of: targets, for: run, view)
+        }
         let collector = PaxosResponseCollector(
-            PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop
+            PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop, roundTime: run.roundTime
         ) { [view] in view.ranking(targets, of: plan).replaceable(of: targets, under: run.rule) }
         let limit: Duration = run.remainingTime(host.time)
         run.trace?.add(ballot.isNone ? "Reading without a ballot" : "Preparing ballot \(ballot.uuid)")
@@ -98,6 +103,7 @@ extension PaxosCoordinator {
                 ballot: ballot, since: run.since, placement: stamp(run), table: run.request.table,
                 key: run.request.key, read: read)
             (message.repeatable, message.isHolding) = (run.request.repeatable?.id, ballot.isNone && run.isHolding)
+            message.roundTime = run.roundTime
             if position == plan.localPosition {
                 prepareLocally(message, position, run, collector)
             } else {
@@ -117,7 +123,7 @@ extension PaxosCoordinator {
             timeoutMilliseconds: limit.paxosMilliseconds,
             trace: run.trace)
         guard outcome == .ready else { return collector.update { $0.failed(position, node, .nodeDown) } }
-        if let write = message.repeatable { link.output.writeIdentifier(write) }
+        message.writePrefix(to: &link.output)
         message.write(to: &link.output)
         link.end()
     }
@@ -146,6 +152,22 @@ extension PaxosCoordinator {
     /// Proposes a value with a promised ballot, and backs off if it is not accepted. The last decision is attached for
     /// replicas that may have missed it.
     func propose(_ proposal: PaxosProposal, _ promises: PrepareRound, _ run: PaxosRun) async throws -> ProposeRound {
+        guard let collector = try await send(proposal, promises, run) else {
+            try await backOff(run)
+            return ProposeRound(run.rule, asked: 0)
+        }
+        let responses: ProposeRound = await collector.wait(atMost: run.request.timeouts.write)
+        run.received = run.rule.received(responses.accepted)
+        run.highest = max(run.highest, responses.highest)
+        if responses.isBackedUp { run.isBackedUp = true }
+        if !responses.isChosen { try await backOff(run) }
+        return responses
+    }
+
+    /// Sends a proposal without waiting for the responses. Returns nil if a new ballot is needed.
+    func send(_ proposal: PaxosProposal, _ promises: PrepareRound, _ run: PaxosRun) async throws
+        -> PaxosResponseCollector<ProposeRound>?
+    {
         invariant(
             promises.isPromised && promises.ballot == proposal.ballot,
             "a proposal has the ballot that a quorum promised")
@@ -153,15 +175,14 @@ extension PaxosCoordinator {
         var decision: PaxosProposal?
         if let latest = promises.latestCommit {
             decision = try await catchUp(with: latest, promises, run)
-            guard decision != nil else {
-                try await backOff(run)
-                return ProposeRound(run.rule, asked: 0)
-            }
+            guard decision != nil else { return nil }
         }
         let plan: ReplicaPlan = run.plan
         let targets: UInt64 = try participants(run)
         let limit: Duration = run.request.timeouts.write
-        let collector = PaxosResponseCollector(ProposeRound(run.rule, asked: targets), on: loop) { [view] in
+        let collector = PaxosResponseCollector(
+            ProposeRound(run.rule, asked: targets), on: loop, roundTime: run.roundTime
+        ) { [view] in
             view.ranking(targets, of: plan).replaceable(of: targets, under: run.rule)
         }
         run.proposedNanoseconds = host.time.monotonicNanoseconds
@@ -179,12 +200,7 @@ extension PaxosCoordinator {
                 send(message, to: plan.set.node(at: position), position, limit, run, collector)
             }
         }
-        let responses: ProposeRound = await collector.wait(atMost: limit)
-        run.received = run.rule.received(responses.accepted)
-        run.highest = max(run.highest, responses.highest)
-        if responses.isBackedUp { run.isBackedUp = true }
-        if !responses.isChosen { try await backOff(run) }
-        return responses
+        return collector
     }
 
     private func send(
@@ -256,6 +272,7 @@ extension PaxosCoordinator {
             of: decision, at: level ?? run.request.commit, plan, local: view.local)
         let commit = PaxosCommit(message, plan, level, rule, hints: hints, local: view.local, run.trace)
         commit.mayBeRetried = mayBeRetried
+        if view.messages.formats >= .distantRounds, run.trace == nil { commit.participants = run.rule.members }
         commit.start(
             alive: plan.writable(view.liveness), view, replica, host, loop,
             timeoutMilliseconds: run.request.timeouts.write.paxosMilliseconds)
@@ -264,13 +281,20 @@ extension PaxosCoordinator {
 
     /// Tells the participants that a ballot is abandoned, so that they stop giving it priority.
     func release(_ ballot: Ballot, _ run: PaxosRun) {
+        if run.lastingBallot == ballot { run.lastingBallot = nil }
         let message = PaxosCommitMessage(
             table: run.request.table, key: run.request.key, decision: PaxosProposal(ballot: ballot, mutation: []))
         announce(message, to: run.rule.members, of: run.plan)
     }
 
+    /// Gives up the place or the priority that a request would keep for several long rounds.
+    func releaseLastBallot(_ run: PaxosRun) {
+        if let ballot = run.lastingBallot { release(ballot, run) }
+    }
+
     /// Releases a ballot, and tells all replicas that no participant still needs an intent.
     func announceSettlement(of origin: Ballot, releasing ballot: Ballot, _ run: PaxosRun) {
+        run.lastingBallot = nil
         var message: PaxosCommitMessage = PaxosCommitMessage(
             table: run.request.table, key: run.request.key,
             decision: PaxosProposal(ballot: max(ballot, origin), origin: origin, mutation: []))

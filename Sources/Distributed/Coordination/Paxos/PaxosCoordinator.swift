@@ -16,8 +16,8 @@ import Storage
 /// continues until it finds out, or reports an unknown outcome. It never reports a value as not written while it still
 /// can be.
 ///
-/// Local requests for one partition run one at a time, oldest first. Contention between nodes is resolved by random
-/// backoff and by priority for the request that has waited longest (`ProposerPriority`).
+/// Local requests for one partition run oldest first, and those that wait share a round (`SharedRound`). Contention between
+/// nodes is resolved by random backoff and by priority for the request that has waited longest (`ProposerPriority`).
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class PaxosCoordinator: @unchecked Sendable {
@@ -60,7 +60,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
     ///   `.writeTimedOut(.compareAndSet, …)` if nothing was written; `.outcomeUnknown`; `.writeTimedOut(.simple, …)` if
     ///   the value was decided and will reach all replicas, but has not yet.
     package func decide<Result>(
-        _ request: PaxosRequest, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
+        _ request: PaxosRequest, _ body: @escaping ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result {
         try checkCommitLevel(of: request)
         return try await execute(request, isRead: false, body)
@@ -87,7 +87,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
     }
 
     private func execute<Result>(
-        _ request: PaxosRequest, isRead: Bool, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
+        _ request: PaxosRequest, isRead: Bool, _ body: @escaping ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result {
         loop.mustBeCurrent()
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
@@ -96,31 +96,57 @@ package final class PaxosCoordinator: @unchecked Sendable {
         let run = PaxosRun(request, isRead: isRead, since: inherited ?? view.clock.next(), deadline: deadline, self)
         do {
             return try await execute(run, body)
-        } catch let failure as CoordinationFailure where run.hasYielded {
-            seniority.keep(run.since, for: [request.token], now: host.time.monotonicNanoseconds)
-            throw failure
+        } catch {
+            releaseLastBallot(run)
+            if error is CoordinationFailure, run.hasYielded {
+                seniority.keep(run.since, for: [request.token], now: host.time.monotonicNanoseconds)
+            }
+            throw error
         }
     }
 
-    private func execute<Result>(_ run: PaxosRun, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>)
+    private func execute<Result>(
+        _ run: PaxosRun, _ body: @escaping ([MergedPage], Ballot) throws -> PaxosChoice<Result>
+    )
         async throws -> Result
     {
         _ = try participants(run)
         if mayReadQuietly(run), let page = try await readQuietly(run) { return try body([page], .none).result }
         let hasToWait: Bool = locks.isHeld(run.request.token)
-        try await run.enter(host.time, on: loop)
+        if hasToWait, run.trace == nil, mayShare(run), let result = try await waitAsGuest(run, body) { return result }
+        if !run.holdsLock { try await run.enter(host.time, on: loop) }
         defer { run.leave() }
         // Try again without a ballot. Otherwise each read's ballot would force the next reads to use one too.
         if hasToWait, mayReadQuietly(run), let page = try await readQuietly(run) {
             return try body([page], .none).result
         }
         if run.plan.isLocalOnly, let result = try await decideAsSoleReplica(run, body) { return result }
+        while true {
+            do {
+                let result: Result = try await runRounds(run, body)
+                run.shared?.succeed()
+                return result
+            } catch {
+                guard run.shared.take()?.fail(with: error, run) == true, error is CoordinationFailure else {
+                    throw error
+                }
+                run.attempts = []
+                if !run.holdsLock { try await run.enter(host.time, on: loop) }
+            }
+        }
+    }
+
+    private func runRounds<Result>(_ run: PaxosRun, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>)
+        async throws -> Result
+    {
         var results: [Ballot: Result] = [:]
         while true {
+            takeGuests(run)
             let round: PrepareRound = try await prepareUntilPromised(run)
             switch round.step(attempts: run.attempts.map(\.origin)) {
             case .applied(let origin):
                 reached(.paxosFindsOwnDecision)
+                run.shared?.recordDecision(origin)
                 if let result = try await completeDecided(results[origin], origin, round, run) { return result }
             case .outcomeUnknown:
                 reached(.paxosOutcomeUnknown)
@@ -164,6 +190,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         let reproposal: PaxosProposal = value.proposed(with: round.ballot)
         guard try await propose(reproposal, round, run).isChosen else { return nil }
         if let result {
+            run.shared?.recordDecision(value.origin)
             try await commit(reproposal, run)
             return result
         }
@@ -180,7 +207,11 @@ package final class PaxosCoordinator: @unchecked Sendable {
         let read: PartitionRead = PartitionRead(run.request.read) { _ in isOnePage }
         guard let pages = try await pages(of: read, first: round, round, run) else { return nil }
         do {
-            return try body(pages, round.ballot)
+            let choice: PaxosChoice<Result> = try body(pages, round.ballot)
+            guard let shared = run.shared else { return choice }
+            let value: [UInt8] = shared.value(
+                after: choice.mutation ?? [], pages, round.ballot, byteLimit: replica.shard.admission.byteLimit)
+            return PaxosChoice(mutation: value, result: choice.result)
         } catch {
             release(round.ballot, run)
             throw run.attempts.isEmpty ? error : run.failure
@@ -189,21 +220,35 @@ package final class PaxosCoordinator: @unchecked Sendable {
 
     /// Proposes a new value. Returns false if a new ballot is needed.
     private func propose(_ mutation: [UInt8], _ round: PrepareRound, _ run: PaxosRun) async throws -> Bool {
-        // After an empty value, further reads need no ballot.
-        if mutation.isEmpty, round.isClean, !mayReadQuietly(run) {
-            release(round.ballot, run)
-            return true
-        }
         var proposal = PaxosProposal(ballot: round.ballot, ancestors: round.lineage, mutation: mutation)
         proposal.repeatable = run.request.repeatable?.record
+        if mutation.isEmpty, try await endWithoutWaiting(proposal, round, run) {
+            run.shared?.recordDecision(round.ballot)
+            return true
+        }
         let responses: ProposeRound = try await propose(proposal, round, run)
         guard responses.isChosen else {
+            if !responses.mayBeAccepted { run.shared?.recordRefusal(round.ballot) }
             if !mutation.isEmpty, responses.mayBeAccepted { run.attempts.append(proposal) }
             return false
         }
         // Earlier proposals with lower ballots can no longer be decided.
         run.attempts = []
+        run.shared?.recordDecision(round.ballot)
         if !mutation.isEmpty { try await commit(proposal, run) }
+        return true
+    }
+
+    /// Ends a ballot that writes nothing, if the promises show that no earlier value can be decided any more.
+    private func endWithoutWaiting(_ empty: PaxosProposal, _ round: PrepareRound, _ run: PaxosRun) async throws -> Bool
+    {
+        // A read waits for its empty value, after which the reads behind it need no ballot.
+        if mayReadQuietly(run) { return false }
+        let reportsQuiet: Bool = view.messages.formats >= .distantRounds && run.plan.set.isSettled
+        guard round.isClean || reportsQuiet && round.wasQuiet && run.attempts.isEmpty else { return false }
+        // The empty value makes the partition quiet again for the next request.
+        if reportsQuiet, !run.isRead, (try? await send(empty, round, run)) != nil { return true }
+        release(round.ballot, run)
         return true
     }
 

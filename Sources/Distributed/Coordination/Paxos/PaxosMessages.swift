@@ -21,8 +21,12 @@ package struct PaxosPrepare: Sendable, Hashable {
     var repeatable: UUID?
     /// Whether a read without a ballot takes priority until its request reads without this flag.
     var isHolding: Bool = false
+    var roundTime: RoundTime = .short
 
-    var verb: Verb { isHolding ? .paxosHoldingRead : repeatable == nil ? .paxosPrepare : .paxosPrepareWrite }
+    var verb: Verb { roundTime.isShort ? untimedVerb : .paxosTimedPrepare }
+    private var untimedVerb: Verb {
+        isHolding ? .paxosHoldingRead : repeatable == nil ? .paxosPrepare : .paxosPrepareWrite
+    }
 
     package init(
         ballot: Ballot, since: Int64, placement: PlacementStamp = .none, table: UUID, key: [UInt8], read: PageRequest?
@@ -65,23 +69,41 @@ package struct PaxosPrepare: Sendable, Hashable {
         self.read = pageRequest
     }
 
-    init(_ verb: Verb, decoding bytes: RawSpan) throws(DecodingError) {
+    /// Writes what `verb` has in front of a plain prepare.
+    func writePrefix(to writer: inout ByteWriter) {
+        if !roundTime.isShort {
+            writer.write(roundTime.milliseconds)
+            writer.write(untimedVerb.rawValue)
+        }
+        if untimedVerb == .paxosPrepareWrite, let repeatable { writer.writeIdentifier(repeatable) }
+    }
+
+    init(_ outerVerb: Verb, decoding bytes: RawSpan) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes)
+        let isTimed: Bool = outerVerb == .paxosTimedPrepare
+        let time: RoundTime = isTimed ? RoundTime(milliseconds: try reader.readUInt16()) : .short
+        let verb: Verb? = isTimed ? Verb(rawValue: try reader.readUInt8()) : outerVerb
+        guard verb == .paxosPrepare || verb == .paxosPrepareWrite || verb == .paxosHoldingRead else {
+            throw .invalid(offset: reader.offset, what: "an unknown kind of prepare")
+        }
         let write: UUID? = verb == .paxosPrepareWrite ? try reader.readIdentifier() : nil
         try self.init(decoding: reader.rest)
-        (repeatable, isHolding) = (write, verb == .paxosHoldingRead)
+        (repeatable, isHolding, roundTime) = (write, verb == .paxosHoldingRead, time)
     }
 }
 
 /// The response to a prepare:
 ///
 ///     response := 0 (u8) · ballot (16) · is by priority u8
-///               | 1 (u8) · flags u8 (1 accepted, 2 committed, 4 page, 8 timestamp) · [proposal] · [proposal] · [i64] · [page]
+///               | 1 (u8) · flags u8 (1 accepted, 2 committed, 4 page, 8 timestamp, 16 quiet)
+///                 · [proposal] · [proposal] · [i64] · [page]
 package struct PrepareResponse: Sendable, Hashable {
     package let promise: PaxosPromise
-    package let page: ReadPage?
+    package var page: ReadPage?
     /// The timestamp of the repeatable write, if it has been decided before.
     var firstTimestamp: Int64?
+    /// `PaxosState.isQuiet` before this promise.
+    var wasQuiet: Bool = false
 
     package init(promise: PaxosPromise, page: ReadPage?) {
         self.promise = promise
@@ -101,6 +123,7 @@ package struct PrepareResponse: Sendable, Hashable {
             if committed != nil { flags |= 2 }
             if page != nil { flags |= 4 }
             if firstTimestamp != nil { flags |= 8 }
+            if wasQuiet { flags |= 16 }
             writer.write(flags)
             accepted?.write(to: &writer)
             committed?.write(to: &writer)
@@ -118,11 +141,12 @@ package struct PrepareResponse: Sendable, Hashable {
             return
         }
         let flags: UInt8 = try reader.readUInt8()
-        guard flags & ~15 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a promise") }
+        guard flags & ~31 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a promise") }
         let accepted: PaxosProposal? = flags & 1 != 0 ? try PaxosProposal(from: &reader) : nil
         let committed: PaxosProposal? = flags & 2 != 0 ? try PaxosProposal(from: &reader) : nil
         self.promise = .promised(accepted: accepted, committed: committed)
         self.firstTimestamp = flags & 8 != 0 ? try reader.readInt64() : nil
+        self.wasQuiet = flags & 16 != 0
         self.page = flags & 4 != 0 ? try ReadPage(decoding: reader.rest) : nil
     }
 }

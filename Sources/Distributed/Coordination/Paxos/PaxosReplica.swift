@@ -21,7 +21,7 @@ package final class PaxosReplica: @unchecked Sendable {
     let placement: PaxosPlacement?
     private let lag: MetadataLag?
     let locks = PartitionLocks()
-    var proposerPriority: ProposerPriority
+    var proposerPriority: ProposerPriority = ProposerPriority()
     var openIntents: OpenIntents = OpenIntents()
     var fences: IntentFences = IntentFences()
     /// `transaction_id_retention`; nil for the grace period of each table.
@@ -36,17 +36,15 @@ package final class PaxosReplica: @unchecked Sendable {
     /// Twice the age up to which a coordinator sends a decision with its mutation, since clocks differ.
     private static let catchUpMicroseconds: Int64 = 10_000_000
 
-    /// - Parameter priorityDuration: how long a promised ballot has priority over requests that started later.
     package init(
         shard: ReplicaShard, table: PaxosTable, acceptor: PaxosAcceptor = PaxosAcceptor(),
-        priorityDuration: Duration = .milliseconds(200), placement: PaxosPlacement? = nil, lag: MetadataLag? = nil
+        placement: PaxosPlacement? = nil, lag: MetadataLag? = nil
     ) {
         self.placement = placement
         self.lag = lag
         self.shard = shard
         self.table = table
         self.acceptor = acceptor
-        self.proposerPriority = ProposerPriority(priorityDuration)
     }
 
     // MARK: Requests
@@ -62,22 +60,20 @@ package final class PaxosReplica: @unchecked Sendable {
         let token: Token = request.token
         try await synchronizePlacement(on: request.placement, request.table, token)
         let truncation: Int64 = shard.admission.truncations?.finished(request.table) ?? 0
-        let (promise, position): (PaxosPromise, LogPosition) = try await withPartitionLock(token) {
+        var (response, position): (PrepareResponse, LogPosition) = try await withPartitionLock(token) {
             () throws(ReplicaError) in
             try checkPlacement(request.placement, request.table, token)
             return try await handlePrepare(request, token)
         }
-        guard case .promised = promise else { return PrepareResponse(promise: promise, page: nil) }
+        guard case .promised = response.promise else { return response }
         let admission: ReplicaAdmission = try await admitRead(until: deadline, while: isNeeded)
         defer { admission.permit.release() }
         // Read the rows after the state, so that the page includes every decision that the state reports.
-        var page: ReadPage?
         if let read = request.read {
-            page = try await readPage(read, admission)
-            page?.truncation = truncation
+            response.page = try await readPage(read, admission)
+            response.page?.truncation = truncation
         }
-        if page?.fragments.count ?? 0 <= ReadMemory.smallByteCount { admission.permit.release() }
-        var response: PrepareResponse = PrepareResponse(promise: promise, page: page)
+        if response.page?.fragments.count ?? 0 <= ReadMemory.smallByteCount { admission.permit.release() }
         if let write = request.repeatable {
             response.firstTimestamp = try await firstTimestamp(of: write, request.key, token)
         }
@@ -109,31 +105,26 @@ package final class PaxosReplica: @unchecked Sendable {
         return writer.page()
     }
 
+    /// Returns the response without its page.
     private func handlePrepare(_ request: PaxosPrepare, _ token: Token) async throws(ReplicaError) -> (
-        PaxosPromise, LogPosition
+        PrepareResponse, LogPosition
     ) {
         let stored: PaxosTable.Stored = try await load(request.table, request.key, token)
         guard mayPromise(stored, request.table, token) else { throw .storage(.overloaded) }
-        if request.ballot.isNone {
-            if request.isHolding {
-                proposerPriority.hold(token, since: request.since, now: shard.host.time.monotonicNanoseconds)
-            } else if stored.state.isQuiet {
-                proposerPriority.endHold(token, since: request.since)
-            }
-            guard stored.state.isQuiet else { return (.refused(by: stored.state.floor, isByPriority: false), .start) }
-            let (accepted, committed): (PaxosProposal?, PaxosProposal?) = (
-                stored.state.accepted, stored.state.committed
-            )
-            return (.promised(accepted: accepted, committed: committed?.withoutMutation), shard.store.log.lastPosition)
-        }
         let now: UInt64 = shard.host.time.monotonicNanoseconds
-        if proposerPriority.mustWait(token, since: request.since, now: now) {
-            return (.refused(by: stored.state.floor, isByPriority: true), .start)
+        if request.ballot.isNone { return readQuietly(request, stored.state, token, now: now) }
+        let (next, promise): (PaxosState, PaxosPromise) =
+            proposerPriority.mustWait(token, since: request.since, now: now)
+            ? (stored.state, .refused(by: stored.state.floor, isByPriority: true))
+            : acceptor.prepare(request.ballot, stored.state)
+        var response: PrepareResponse = PrepareResponse(promise: promise, page: nil)
+        guard case .promised = promise else {
+            proposerPriority.refused(token, request.ballot, since: request.since, request.roundTime, now: now)
+            return (response, .start)
         }
-        let (next, promise): (PaxosState, PaxosPromise) = acceptor.prepare(request.ballot, stored.state)
-        guard case .promised = promise else { return (promise, .start) }
-        proposerPriority.promised(token, request.ballot, since: request.since, now: now)
-        return (promise, try await write(next, over: stored, request.table, request.key))
+        proposerPriority.promised(token, request.ballot, since: request.since, request.roundTime, now: now)
+        response.wasQuiet = stored.state.isQuiet && shard.admission.view.messages.formats >= .distantRounds
+        return (response, try await write(next, over: stored, request.table, request.key))
     }
 
     /// An owner must not promise while its last decision is withheld: the coordinator could finish a proposal that this
@@ -453,7 +444,9 @@ package final class PaxosReplica: @unchecked Sendable {
         shard.admission.view.clock.observe(state.floor.microseconds)
         let lifetime = PaxosTable.Lifetime(now: shard.trustedSeconds, graceSeconds: graceSeconds(of: table, key))
         if state.accepted != stored.state.accepted { trackIntent(state.accepted) }
-        if state.committed != stored.state.committed { trackIntent(state.committed) }
+        if state.committed != stored.state.committed, !stored.isSettled(state.committed) {
+            trackIntent(state.committed)
+        }
         let isNew: Bool = renewsReceipt || state.committed != stored.state.committed
         let newReceipt: UInt32? = isNew ? state.committed.map { receipt(for: $0, in: table) } : nil
         do {

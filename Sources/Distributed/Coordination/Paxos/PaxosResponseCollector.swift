@@ -7,17 +7,16 @@ import Environment
 final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, @unchecked Sendable {
     private(set) var round: Round
     private let loop: any Loop
+    private let roundTime: RoundTime
     private let laggards: () -> UInt64
     private var timer: (any LoopTimer)?
     private var rejectionTimer: (any LoopTimer)?
     private(set) var isEnded = false
     private var waiting: UnsafeContinuation<Void, Never>?
 
-    /// How long to wait for further responses after a rejection, which makes the round likely to fail.
-    private static var rejectionTimeout: Duration { .milliseconds(50) }
-
     /// - Parameter laggards: returns the participants that are not waited for after a rejection.
-    init(_ round: Round, on loop: any Loop, laggards: @escaping () -> UInt64 = { 0 }) {
+    init(_ round: Round, on loop: any Loop, roundTime: RoundTime = .short, laggards: @escaping () -> UInt64 = { 0 }) {
+        self.roundTime = roundTime
         self.laggards = laggards
         self.round = round
         self.loop = loop
@@ -50,7 +49,7 @@ final class PaxosResponseCollector<Round: ParticipantResponses>: ReplyReceiver, 
     private func checkProgress() {
         if round.isOver || round.hasRefusal && round.isLost(without: laggards()) { return end() }
         guard round.hasRefusal, rejectionTimer == nil, waiting != nil else { return }
-        rejectionTimer = loop.schedule(after: PaxosResponseCollector.rejectionTimeout) { [self] in end() }
+        rejectionTimer = loop.schedule(after: roundTime.rejectionTimeout) { [self] in end() }
     }
 
     private func end() {

@@ -44,6 +44,8 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     /// The ballots of the first promiser's accepted value and decision, and whether another one's differ.
     private var firstBallots: (accepted: Ballot?, committed: Ballot?)?
     private var hasOtherBallots: Bool = false
+    /// Whether a promiser has seen a ballot that did not end there.
+    private var wasDisturbed: Bool = false
     private var acceptedWrites: [PaxosProposal] = []
     private var refused: UInt64 = 0
     private var failedPositions: UInt64 = 0
@@ -84,6 +86,7 @@ package struct PrepareRound: ParticipantResponses, Sendable {
 
     mutating func record(_ response: PrepareResponse, of position: Int) {
         firstTimestamp = response.firstTimestamp ?? firstTimestamp
+        if case .promised = response.promise, !response.wasQuiet { wasDisturbed = true }
         recordResponse(position, response.promise, response.page)
     }
 
@@ -152,6 +155,10 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     package var isClean: Bool {
         promised & rule.members == rule.members && acceptedWrites.allSatisfy { ifUndecided($0) == nil }
     }
+
+    /// Whether the quorum could have answered a read without a ballot just before it promised. Then no lower ballot after its
+    /// last one has had a quorum or can get one, so nothing is unfinished on the other replicas either.
+    var wasQuiet: Bool { !wasDisturbed && unanimousPage != nil }
 
     /// Whether a quorum has answered a read without a ballot with the same state.
     var isUnanimous: Bool { isPromised && !hasOtherBallots && pages.count == promised.nonzeroBitCount }

@@ -16,6 +16,12 @@ final class PaxosRun: @unchecked Sendable {
     /// The highest ballot seen so far.
     var highest: Ballot = .none
     var backoff = ContentionBackoff()
+    var roundTime: RoundTime = .short
+    /// The last ballot, if it was sent with a long round time and has not been released.
+    var lastingBallot: Ballot?
+    private var hasHadTurn: Bool = false
+    /// The waiting requests that are decided along with this one.
+    var shared: SharedRound?
     var contentionCount = 0
     /// Whether the request spent half its time in local queues, or yielded to an older one at a replica. Only then does
     /// a retry inherit its age: a request that fails despite having priority must not keep that priority.
@@ -38,7 +44,7 @@ final class PaxosRun: @unchecked Sendable {
     var copiedPageCount: Int = 0
     private var furthestPageCount: Int = 0
     private let locks: PartitionLocks
-    private var holdsLock = false
+    private(set) var holdsLock = false
 
     init(_ request: PaxosRequest, isRead: Bool, since: Int64, deadline: UInt64, _ coordinator: PaxosCoordinator) {
         self.request = request
@@ -73,10 +79,20 @@ final class PaxosRun: @unchecked Sendable {
         deadlineNanoseconds = request.timeouts.contentionDeadline(time)
     }
 
+    /// Extends the deadline once, so that a request that has waited for its first promise can use it.
+    func beginTurn(_ time: any TimeSource) {
+        guard !roundTime.isShort, !exchange(&hasHadTurn, with: true) else { return }
+        let turn: Duration = min(roundTime.turn, request.timeouts.contention / 2)
+        deadlineNanoseconds = max(deadlineNanoseconds, time.monotonicNanoseconds &+ UInt64(turn / .nanoseconds(1)))
+    }
+
+    /// Waits for the partition, or until its holder takes `guest` into its round.
+    ///
     /// - Throws: if the deadline passes first.
-    func enter(_ time: any TimeSource, on loop: any Loop) async throws(CoordinationFailure) {
-        holdsLock = await locks.enter(request.token, since: since, within: remainingTime(time), on: loop)
-        guard holdsLock else { throw lockTimedOut() }
+    func enter(_ time: any TimeSource, on loop: any Loop, as guest: RoundGuest? = nil) async throws(CoordinationFailure)
+    {
+        holdsLock = await locks.enter(request.token, since: since, guest: guest, within: remainingTime(time), on: loop)
+        guard holdsLock || guest?.isTaken == true else { throw lockTimedOut() }
         if remainingTime(time) < request.timeouts.contention / 2 { hasYielded = true }
     }
 

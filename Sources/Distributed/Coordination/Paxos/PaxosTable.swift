@@ -62,8 +62,15 @@ package struct PaxosTable: Sendable {
         var withheld: Ballot = .none
         /// Whether the withheld decision may be the only proof that its transaction has committed.
         var withholdsIntent: Bool = false
+        /// The abbreviated origin of the last intent that was settled.
+        fileprivate var settled: UInt32?
 
         package init() {}
+
+        /// A settlement can arrive before a commit that is relayed.
+        func isSettled(_ decision: PaxosProposal?) -> Bool {
+            decision.map { settled == PaxosTable.abbreviation(of: $0.origin) } ?? false
+        }
 
         /// Drops an accepted proposal before the state of any later ballot can expire. Otherwise it would look in
         /// progress again. The proposal's TTL is not enough, because `gc_grace_seconds` may have been lowered since it
@@ -83,7 +90,6 @@ package struct PaxosTable: Sendable {
     /// Decodes a row, ignoring expired cells.
     package func read(_ row: RawSpan, now: Int64) throws(DecodingError) -> Stored {
         var stored = Stored()
-        var settled: UInt32?
         var reader = try RowReader(row)
         while let cell = try reader.next() {
             if cell.column < stored.timestamps.scalarCount { stored.timestamps[Int(cell.column)] = cell.timestamp }
@@ -104,13 +110,11 @@ package struct PaxosTable: Sendable {
                 stored.receipt = try bytes.readUInt32()
             case settlement:
                 var bytes: ByteReader = ByteReader(value)
-                settled = value.byteCount == 4 ? try bytes.readUInt32() : nil
+                stored.settled = value.byteCount == 4 ? try bytes.readUInt32() : nil
             default: break
             }
         }
-        if let settled, let origin = stored.state.committed?.origin, settled == PaxosTable.abbreviation(of: origin) {
-            stored.state.committed?.transaction = nil
-        }
+        if stored.isSettled(stored.state.committed) { stored.state.committed?.transaction = nil }
         return stored
     }
 

@@ -16,6 +16,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     private let node: NodeReplica
     private let replicas: [PaxosReplica]
     private let host: Host
+    private let relay: MutationRelay
     private var inFlightCount = 0
     private var inFlightByteCount = 0
 
@@ -31,6 +32,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         self.node = node
         self.replicas = replicas
         self.host = host
+        self.relay = MutationRelay(messages, host.time)
     }
 
     /// Registers a handler on each loop. Call once, before any message arrives.
@@ -41,7 +43,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
             let verbs = PaxosVerbs(index, shard, node, replicas, host)
             for verb in [
                 Verb.paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosPropose, .paxosCommit,
-                .paxosRecordGroup,
+                .paxosRecordGroup, .paxosTimedPrepare, .paxosForwardedCommit,
             ] {
                 shard.handle(verb, by: verbs)
             }
@@ -49,6 +51,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     }
 
     package func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyAddress) {
+        if verb == .paxosForwardedCommit { return forward(body, from: sender, reply) }
         let byteCount: Int = body.byteCount
         guard inFlightCount < PaxosVerbs.inFlightLimit, inFlightByteCount + byteCount <= PaxosVerbs.inFlightByteLimit
         else {
@@ -67,10 +70,25 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         }
     }
 
+    /// Relays a commit to other replicas in this datacenter, and handles it here.
+    private func forward(_ body: RawSpan, from sender: NodeID, _ reply: ReplyAddress) {
+        do throws(DecodingError) {
+            var reader: ByteReader = ByteReader(body)
+            try reader.skip(try ForwardedMutation.validate(body))
+            let placement: UInt64 = try reader.readUInt64()
+            let commit: RawSpan = body.extracting(droppingFirst: reader.offset)
+            messages.renewClock()
+            try relay.forward(.paxosCommit, body, commit, reply, isTimed: true, placement: placement)
+            received(.paxosCommit, from: sender, body: commit, reply: reply)
+        } catch {
+            messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
+        }
+    }
+
     private func handle(_ verb: Verb, _ bytes: [UInt8], _ epoch: UInt64, _ reply: ReplyAddress) async {
         do {
             switch verb {
-            case .paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead:
+            case .paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosTimedPrepare:
                 try await prepare(PaxosPrepare(verb, decoding: bytes.span.bytes), reply)
             case .paxosRecordGroup:
                 node.shards[loop.index].recordGroup(try WriteGroup.decode(bytes.span.bytes))

@@ -8,6 +8,8 @@ package struct StoredTimes: Sendable, Equatable {
     private var staticRow: Int64 = .min
     /// Covers rows and range deletions.
     private var rows: Int64 = .min
+    /// Whether a cell or a row marker has a TTL.
+    private(set) var hasExpiringCells: Bool = false
     private var onlyRows: Set<[UInt8]>?
 
     package init() {}
@@ -47,10 +49,10 @@ package struct StoredTimes: Sendable, Equatable {
     private mutating func add(_ bytes: RawSpan) throws(DecodingError) {
         var mutation = try MutationReader(bytes)
         partitionDeletion = max(partitionDeletion, mutation.partitionDeletion.timestamp)
-        if !mutation.staticRow.isEmpty { staticRow = max(staticRow, try StoredTimes.latest(mutation.staticRow)) }
+        if !mutation.staticRow.isEmpty { staticRow = max(staticRow, try latestTimestamp(in: mutation.staticRow)) }
         while let row = try mutation.nextRow() {
             if let onlyRows, !onlyRows.contains([UInt8](copying: row.clustering)) { continue }
-            rows = max(rows, try StoredTimes.latest(row.body))
+            rows = max(rows, try latestTimestamp(in: row.body))
         }
         while let range = try mutation.nextRange() {
             if let onlyRows, range.deletion.timestamp > rows {
@@ -63,10 +65,14 @@ package struct StoredTimes: Sendable, Equatable {
         }
     }
 
-    private static func latest(_ bytes: RawSpan) throws(DecodingError) -> Int64 {
+    private mutating func latestTimestamp(in bytes: RawSpan) throws(DecodingError) -> Int64 {
         var row = try RowReader(bytes)
         var latest: Int64 = max(row.deletion.timestamp, row.marker?.timestamp ?? .min)
-        while let cell = try row.next() { latest = max(latest, cell.timestamp) }
+        if row.marker?.isExpiring == true { hasExpiringCells = true }
+        while let cell = try row.next() {
+            latest = max(latest, cell.timestamp)
+            if cell.isExpiring { hasExpiringCells = true }
+        }
         return latest
     }
 }

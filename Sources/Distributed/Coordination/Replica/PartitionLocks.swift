@@ -11,12 +11,13 @@ package final class PartitionLocks {
     /// `Sendable` is unchecked because it is used only on the loop of its locks.
     private final class LockWaiter: @unchecked Sendable {
         var since: Int64 = .max
+        var guest: RoundGuest?
         var continuation: UnsafeContinuation<Bool, Never>?
         var timer: (any LoopTimer)?
 
         func end(_ hasEntered: Bool) {
             timer?.cancel()
-            timer = nil
+            (timer, guest) = (nil, nil)
             let waiting = continuation
             continuation = nil
             waiting?.resume(returning: hasEntered)
@@ -32,10 +33,17 @@ package final class PartitionLocks {
     /// - Parameter since: when the request started. It keeps a transaction from going to the back of each of its
     ///   queues.
     package func enter(_ token: Token, since: Int64 = .max, within limit: Duration, on loop: any Loop) async -> Bool {
+        await enter(token, since: since, guest: nil, within: limit, on: loop)
+    }
+
+    /// Also returns false if the holder takes `guest` out of the queue.
+    func enter(_ token: Token, since: Int64, guest: RoundGuest?, within limit: Duration, on loop: any Loop) async
+        -> Bool
+    {
         loop.mustBeCurrent()
         if enterIfFree(token) { return true }
         let waiter = LockWaiter()
-        waiter.since = since
+        (waiter.since, waiter.guest) = (since, guest)
         return await withUnsafeContinuation { continuation in
             waiter.continuation = continuation
             waiter.timer = loop.schedule(after: limit) { waiter.end(false) }
@@ -51,6 +59,20 @@ package final class PartitionLocks {
     }
 
     func isHeld(_ token: Token) -> Bool { waiting[token] != nil }
+
+    /// Removes the oldest waiters that can share the holder's round.
+    func takeGuests(of token: Token, limit: Int, where canShare: (RoundGuest) -> Bool) -> [RoundGuest] {
+        guard let queue = waiting[token], !queue.isEmpty else { return [] }
+        var guests: [RoundGuest] = []
+        for waiter in queue where guests.count < limit {
+            guard let guest = waiter.guest, canShare(guest) else { continue }
+            guest.isTaken = true
+            guests.append(guest)
+            waiter.end(false)
+        }
+        waiting[token] = queue.filter { $0.continuation != nil }
+        return guests
+    }
 
     /// Releases the lock and passes it to the next waiter that has not timed out.
     package func leave(_ token: Token) {

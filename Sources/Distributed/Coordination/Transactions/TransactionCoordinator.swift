@@ -122,6 +122,10 @@ package final class TransactionCoordinator: Sendable {
             } catch let error as TransactionMemory.Shortage {
                 throw error
             } catch { choice = .failure(error) }
+            // A single read takes effect by itself, like a serial read. Replicas need not learn a time that nobody has seen.
+            if parts.count == 1, parts[0].isReadOnce, !request.usesCommitTime, !snapshots[0].hasExpiringCells {
+                return try choice.get().1
+            }
             guard try await areUnchanged(parts.filter(\.isShared)) else { continue }
             guard case .success(let (effects, value)) = choice, !effects.allSatisfy(\.isEmpty) else {
                 // Validate after an error too: it may come from rows that never existed at the same time.

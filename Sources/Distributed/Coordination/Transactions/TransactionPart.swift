@@ -26,6 +26,8 @@ final class TransactionPart: @unchecked Sendable {
     let localDatacenter: String
     /// Whether it needs no lock and no intent. It changes only while the part is prepared.
     private(set) var isShared: Bool
+    /// Whether all that the present attempt has read came from one round, which has left nothing on the replicas.
+    private(set) var isReadOnce: Bool = false
     private let partition: TransactionRequest.Partition
     private let schemaEpoch: UInt64
     private let paxos: PaxosCoordinator
@@ -39,8 +41,6 @@ final class TransactionPart: @unchecked Sendable {
     private var intent: PaxosProposal?
     private var change: PendingChange?
 
-    /// Half the time for which a replica gives a promised ballot priority.
-    private static let renewalInterval: Duration = .milliseconds(100)
     /// After so many reads have met the same ballot, its proposer is taken to be gone or waiting.
     private static let stallLimit: Int = 2
 
@@ -108,6 +108,9 @@ final class TransactionPart: @unchecked Sendable {
                 replicas: run.plan.set.fingerprint, incarnation: incarnation, truncation: truncation)
             let participant: TransactionRecord.Participant = TransactionRecord.Participant(
                 table: partition.table, incarnation: incarnation, key: partition.key, origin: promised.ballot)
+            isReadOnce =
+                isShared && promised.ballot.isNone && !run.isHolding && pages.joined().count == 1
+                && promised.unanimousPage != nil
             if !isShared || run.isHolding { renewPriority(promised) }
             return PartitionSnapshot(
                 pages: pages, outcome: promised.latestCommit?.outcome, participant: participant,
@@ -117,7 +120,7 @@ final class TransactionPart: @unchecked Sendable {
 
     /// Repeats the ballot while other parts are being read, or the replicas would let younger requests overtake it.
     private func renewPriority(_ promised: PrepareRound) {
-        renewal = paxos.loop.schedule(after: TransactionPart.renewalInterval) { [self] in
+        renewal = paxos.loop.schedule(after: run.roundTime.renewalInterval) { [self] in
             renewPriority(promised)
             paxos.host.background.run("keep a transaction's turn", on: paxos.loop) { [self] in
                 guard round?.ballot == promised.ballot else { return }
@@ -189,6 +192,7 @@ final class TransactionPart: @unchecked Sendable {
     }
 
     func readMore(_ reads: [PartitionRead]) async throws -> [[MergedPage]] {
+        isReadOnce = false
         guard let promised = round, let pages = try await read(reads, first: nil, promised) else {
             throw TransactionAttempt.Overtaken()
         }
@@ -280,6 +284,7 @@ final class TransactionPart: @unchecked Sendable {
     func end() {
         change.take()?.end()
         if let promised = round.take(), !promised.ballot.isNone { paxos.release(promised.ballot, run) }
+        paxos.releaseLastBallot(run)
         run.leave()
     }
 }

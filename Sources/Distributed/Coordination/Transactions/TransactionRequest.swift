@@ -31,6 +31,8 @@ package struct TransactionRequest: Sendable {
     let timeouts: PaxosTimeouts
     let trace: RequestTrace?
     package var permit: ReadPermit?
+    /// False if its result depends on the time only through TTLs.
+    package var usesCommitTime: Bool = true
 
     package init(
         partitions: [Partition], serial: Consistency, commit: Consistency, schemaEpoch: UInt64,
@@ -51,6 +53,9 @@ package struct PartitionSnapshot: Sendable {
     /// Whether this partition needed more than one ballot. Meanwhile, the promises of other partitions may have been
     /// overtaken.
     let wasContended: Bool
+
+    /// Also true if a page is malformed.
+    var hasExpiringCells: Bool { (try? StoredTimes(Array(pages.joined())))?.hasExpiringCells ?? true }
 }
 
 /// What a transaction stores in one partition.

@@ -61,8 +61,12 @@ final class MutationRelay: ReplyReceiver {
 
     /// Relays a mutation to the nodes listed in the message.
     ///
-    /// - Parameter isTimed: false if the replicas wait for third nodes.
-    func forward(_ verb: Verb, _ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyAddress, isTimed: Bool)
+    /// - Parameters:
+    ///   - isTimed: false if the replicas wait for third nodes.
+    ///   - placement: the coordinator's epoch, for a message without a ticket.
+    func forward(
+        _ verb: Verb, _ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyAddress, isTimed: Bool, placement: UInt64 = 0
+    )
         throws(DecodingError)
     {
         let now: UInt64 = time.monotonicNanoseconds
@@ -73,13 +77,13 @@ final class MutationRelay: ReplyReceiver {
             let high: UInt64 = try reader.readUInt64()
             let node = NodeID(UUID(high: high, low: try reader.readUInt64()))
             let relayReply: ReplyAddress = reply.forRequest(try reader.readUInt64())
-            forward(verb, mutation, to: node, relayReply, messages.trace(of: reply), milliseconds, isTimed)
+            forward(verb, mutation, to: node, relayReply, messages.trace(of: reply), milliseconds, isTimed, placement)
         }
     }
 
     private func forward(
         _ verb: Verb, _ mutation: RawSpan, to node: NodeID, _ reply: ReplyAddress, _ trace: RequestTrace?,
-        _ milliseconds: UInt32, _ isTimed: Bool
+        _ milliseconds: UInt32, _ isTimed: Bool, _ placement: UInt64
     ) {
         // The relayed response needs its own trace, because this node's may already have been returned.
         let trace: RequestTrace? = trace.map { RequestTrace(branchOf: $0) }
@@ -93,7 +97,9 @@ final class MutationRelay: ReplyReceiver {
         messages.refreshConditions()
         // The coordinator sends the mutation itself after a refusal.
         guard !link.condition.isSilent,
-            link.begin(verb, for: self, tag: UInt64(tag), timeoutMilliseconds: milliseconds, trace: trace) == .ready
+            link.begin(
+                verb, for: self, tag: UInt64(tag), timeoutMilliseconds: milliseconds, placement: placement, trace: trace
+            ) == .ready
         else {
             messages.examine(node)
             return messages.fail(

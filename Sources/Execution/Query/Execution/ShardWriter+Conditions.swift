@@ -86,16 +86,15 @@ extension ShardWriter {
         }
         let minimumTimestamp: Int64 = try await timestampAfterDeletedRows(requested, options, trace)
         let request: PaxosRequest = try paxosRequest(for: requested, options, trace)
-        var (written, changes): ([UInt8], [PendingChange]) = ([], [])
-        defer { for change in changes { change.end() } }
-        var countedByteCount: Int = 0
+        var attempts: (written: [UInt8], changes: [PendingChange], byteCount: Int) = ([], [], 0)
+        defer { for change in attempts.changes { change.end() } }
         do {
-            let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
+            let rows: QueryRows = try await coordination.paxos.decide(request) { [self] pages, ballot in
                 try options.checkDeadline(host.time)
                 // Contention repeats the evaluation. The repetitions must not add up to exceed the work limit.
                 requested.steps.first?.bindings.meter.reset()
                 let byteCount: Int = TransactionBudget.copyCount * pages.reduce(0) { $0 + $1.byteCount }
-                options.permit?.use(byteCount - exchange(&countedByteCount, with: byteCount))
+                options.permit?.use(byteCount - exchange(&attempts.byteCount, with: byteCount))
                 let commitTime: CommitTime = CommitTime(dataClock, host.entropy, nowSeconds: options.nowSeconds)
                 defer { commitTime.end() }
                 let work: PartitionWork = try commitTime.applied(to: requested)
@@ -120,14 +119,15 @@ extension ShardWriter {
                 guard mutation.isEmpty || replica.isCurrent(mutation, schemaEpoch: options.schemaEpoch) else {
                     throw coordination.view.rejectionError(.staleSchema, work.table, .compareAndSet, options.serial)
                 }
-                written = mutation
+                attempts.written = mutation
                 if !mutation.isEmpty, let stamper = stamper(of: work) {
-                    changes.append(try stamper.begin(mutation.span.bytes))
-                    written = changes[changes.count - 1].bytes
+                    let change: PendingChange = try stamper.begin(mutation.span.bytes)
+                    attempts.changes.append(change)
+                    attempts.written = change.bytes
                 }
-                return PaxosChoice(mutation: written, result: decision.rows)
+                return PaxosChoice(mutation: attempts.written, result: decision.rows)
             }
-            if !written.isEmpty { try await confirmSchema(of: written, options) }
+            if !attempts.written.isEmpty { try await confirmSchema(of: attempts.written, options) }
             return rows
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
     }

@@ -21,7 +21,7 @@ extension PreparedStatement {
 }
 
 extension Filter.Check {
-    fileprivate var operands: [Expression] {
+    var operands: [Expression] {
         switch self {
         case .compare(_, let value), .contains(let value, _), .containsKey(let value, _), .notContains(let value, _),
             .notContainsKey(let value, _), .like(let value), .isIn(.list(let value, _)), .isNotIn(.list(let value, _)):
@@ -35,10 +35,11 @@ extension Filter.Check {
 
 extension CompiledSelector {
     /// Follows the rule of `Expression.isVolatile`.
-    fileprivate var isVolatile: Bool {
+    var isVolatile: Bool {
         switch self {
         case .term(let expression): expression.isVolatile
-        case .call(_, let arguments): arguments.isEmpty || arguments.contains(where: \.isVolatile)
+        case .call(let function, let arguments):
+            (function.user?.isVolatile ?? arguments.isEmpty) || arguments.contains(where: \.isVolatile)
         case .column, .cellTimes, .aggregate: false
         }
     }

@@ -50,4 +50,19 @@ package struct TransactionPlan: Sendable {
     /// The table of each statement, in order.
     package var tables: [CompiledTable] { selects.map(\.table) + writes.map(\.plan.table) }
     package var isReadOnly: Bool { writes.isEmpty }
+
+    /// Whether the commit time can show in anything but the expiry of what is read.
+    var usesCommitTime: Bool {
+        guard isReadOnly, conditions.isEmpty else { return true }
+        if case .values(let values) = output {
+            for value in values {
+                guard case .expression(let expression) = value, !expression.isVolatile else { return true }
+            }
+        }
+        return selects.contains { (select: SelectPlan) in
+            !select.aggregates.isEmpty || select.outputs.contains(where: \.selector.isVolatile)
+                || select.restrictions.hasVolatileKeys
+                || select.restrictions.filters.flatMap(\.check.operands).contains(where: \.isVolatile)
+        }
+    }
 }

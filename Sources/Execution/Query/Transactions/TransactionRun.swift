@@ -203,8 +203,9 @@ final class TransactionRun: @unchecked Sendable {
         let requested: [TransactionRequest.Partition] = try partitions.map {
             try $0.request(nowSeconds: bindings.nowSeconds, budget)
         }
-        let request: TransactionRequest = TransactionRequest(
+        var request: TransactionRequest = TransactionRequest(
             requested + (outcome?.partitions ?? []), options, executor.configuration.timeouts, context.trace)
+        request.usesCommitTime = plan.usesCommitTime
         do {
             let last: TransactionEvaluation.Output = try await executor.group.coordination.transactions.run(request) {
                 attempt in

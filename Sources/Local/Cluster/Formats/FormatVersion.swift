@@ -97,6 +97,8 @@ package struct FormatVersion: RawRepresentable, Hashable, Comparable, Sendable, 
     package static let pushdown = FormatVersion(rawValue: 16)
     /// A counter leader with a slow disk can decline an update.
     package static let decliningLeaders = FormatVersion(rawValue: 16)
+    /// Prepares carry the time of a round, promises say whether the partition was quiet, and commits can be relayed.
+    package static let distantRounds = FormatVersion(rawValue: 16)
 
     /// The newest version that this release supports.
     package static let newest = FormatVersion(rawValue: 16)

@@ -90,7 +90,7 @@ extension Verb {
             .control
         case .probe, .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
             .paxosPropose, .paxosCommit, .paxosPrepareWrite, .paxosRecordGroup, .intentFence, .paxosHoldingRead,
-            .batchStore, .batchRemove,
+            .paxosTimedPrepare, .paxosForwardedCommit, .batchStore, .batchRemove,
             .checkedMutation, .checkedForwardedMutation,
             .changePublish, .changeLookup, .changeRepaired:
             .data

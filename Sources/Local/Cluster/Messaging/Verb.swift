@@ -51,6 +51,10 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case intentFence = 53
     /// `paxosPrepare` without a ballot, for a reader that younger requests must wait for.
     case paxosHoldingRead = 54
+    /// One of the prepares, after the time that a round takes for its proposer (`FormatVersion.distantRounds`).
+    case paxosTimedPrepare = 55
+    /// `paxosCommit` for several replicas of a remote datacenter.
+    case paxosForwardedCommit = 56
 
     // Hints and the batchlog.
     case hint = 64
@@ -122,7 +126,7 @@ extension Verb {
     var followsPlacement: Bool {
         switch self {
         case .mutation, .readRow, .readRange, .findPlaces, .readRepair, .counterMutation, .forwardedMutation: true
-        case .checkedMutation, .checkedForwardedMutation, .paxosCommit: true
+        case .checkedMutation, .checkedForwardedMutation, .paxosCommit, .paxosForwardedCommit: true
         default: false
         }
     }
@@ -131,7 +135,7 @@ extension Verb {
     /// ballots use stamps.
     var waitsForPlacement: Bool {
         switch self {
-        case .readRow, .readRange, .findPlaces, .readRepair, .counterMutation, .paxosCommit: true
+        case .readRow, .readRange, .findPlaces, .readRepair, .counterMutation, .paxosCommit, .paxosForwardedCommit: true
         // The metadata decides which rows these delete.
         case .ringPull, .ringClear: true
         default: false

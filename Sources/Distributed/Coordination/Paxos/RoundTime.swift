@@ -1,0 +1,59 @@
+import Cluster
+
+/// How long a quorum takes to answer a proposer. The times that order competing proposers follow from it.
+///
+/// Each has a minimum, which allows for pauses and syncs. A time below `shortMilliseconds` changes none of them.
+struct RoundTime: Sendable, Hashable {
+    let milliseconds: UInt16
+
+    static let short: RoundTime = RoundTime(milliseconds: 0)
+    private static let shortMilliseconds: UInt16 = 50
+    /// This bounds how long a proposer that has failed can delay others.
+    private static let longestMilliseconds: UInt16 = 1_000
+
+    init(milliseconds: UInt16) {
+        self.milliseconds =
+            milliseconds < RoundTime.shortMilliseconds ? 0 : min(milliseconds, RoundTime.longestMilliseconds)
+    }
+
+    /// Estimates the time from the response times of the fastest participants that make a quorum.
+    ///
+    /// Only distance counts. A quorum within the datacenter is slow only if a node is sick, and the others must not wait for it.
+    /// Nor should they wait for a request that needs more than its timeout.
+    init(of participants: UInt64, for run: PaxosRun, _ view: ClusterView) {
+        let (plan, rule): (ReplicaPlan, ConsistencyRequirement) = (run.plan, run.rule)
+        guard !rule.isMet(by: participants & plan.positions { plan.set.isLocal[$0] }) else {
+            self = .short
+            return
+        }
+        view.messages.refreshConditions()
+        var (answered, nanoseconds): (UInt64, UInt64) = (participants & plan.localBit, 0)
+        while !rule.isMet(by: answered), answered != participants {
+            var next: (position: Int, nanoseconds: UInt64) = (0, .max)
+            for position in Positions(participants & ~answered) {
+                let condition: PeerCondition = plan.link(at: position, of: view.messages).condition
+                let time: UInt64 = max(condition.reads.nanoseconds, condition.writes.nanoseconds)
+                if time <= next.nanoseconds { next = (position, time) }
+            }
+            (answered, nanoseconds) = (answered | 1 << UInt64(next.position), next.nanoseconds)
+        }
+        self.init(milliseconds: UInt16(clamping: nanoseconds / 1_000_000))
+        if priority > run.request.timeouts.contention { self = .short }
+    }
+
+    var isShort: Bool { milliseconds == 0 }
+
+    private var duration: Duration { .milliseconds(Int(milliseconds)) }
+
+    /// How long a promised ballot has priority: a transaction takes three rounds from its promise to its settlement.
+    var priority: Duration { max(.milliseconds(200), duration * 4) }
+    /// How often a transaction that is still reading renews its priority.
+    var renewalInterval: Duration { priority / 2 }
+    /// How long a refused proposer keeps its place. It asks again within a round and a backoff.
+    var place: Duration { duration * 5 / 2 }
+    /// How long to wait for further responses after a rejection, which makes the round likely to fail.
+    var rejectionTimeout: Duration { max(.milliseconds(50), duration * 3 / 2) }
+    var longestBackoff: Duration { max(.milliseconds(50), duration / 4) }
+    /// The time that a request has to use its first promise. The others have waited for it meanwhile.
+    var turn: Duration { duration * 2 }
+}

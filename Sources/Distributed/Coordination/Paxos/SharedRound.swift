@@ -1,0 +1,110 @@
+import Cluster
+import DataModel
+import Environment
+
+/// A conditional write that waits for its partition. The holder of the partition may decide it along with its own.
+///
+/// Confined to its loop; `Sendable` is unchecked for that reason.
+final class RoundGuest: Awaited<RoundGuest.End>, @unchecked Sendable {
+    enum End {
+        /// Its evaluation under this ballot counts.
+        case decided(Ballot)
+        /// It has not been applied, and never will be.
+        case undecided
+        /// The same, because it has thrown an error or its write does not fit. It must be evaluated by itself.
+        case leftOut
+        case failed(any Error)
+    }
+
+    let request: PaxosRequest
+    /// Returns the request's mutation, which is empty if it writes nothing. The integer is its position in the round.
+    fileprivate let evaluate: ([MergedPage], Ballot, Int) throws -> [UInt8]
+    var isTaken: Bool = false
+    /// The ballots whose values include this request, and whether it writes there.
+    fileprivate var writes: [Ballot: Bool] = [:]
+
+    init(_ request: PaxosRequest, evaluate: @escaping ([MergedPage], Ballot, Int) throws -> [UInt8]) {
+        (self.request, self.evaluate) = (request, evaluate)
+    }
+}
+
+/// The requests that are decided along with the holder of a partition, their *host* (docs/decisions/transactions.md).
+///
+///     rows read ─▶ host ─▶ rows and its write ─▶ guest ─▶ rows and both writes ─▶ guest ─▶ … ─▶ one value
+///
+/// At most one of the host's values is ever decided, so each guest takes effect at most once.
+final class SharedRound {
+    /// The limits of one round, which bound the time that its evaluation blocks the loop.
+    static var guestLimit: Int { internalLimit(64, small: 2) }
+    private static var byteLimit: Int { internalLimit(64 << 10, small: 512) }
+    private static let evaluatedByteLimit: Int = 4 << 20
+
+    private(set) var guests: [RoundGuest] = []
+    /// The ballots whose values write something and may be decided.
+    private var openBallots: [Ballot] = []
+    /// The ballots under which only guests write.
+    private var guestBallots: Set<Ballot> = []
+    private var decided: Ballot?
+
+    func add(_ taken: [RoundGuest]) { guests += taken }
+
+    /// Evaluates the guests in order after the host, and returns the value to propose.
+    ///
+    /// A guest is left out if it throws, since the cause may be a write that is never decided.
+    ///
+    /// - Parameter byteLimit: the size of the largest mutation that replicas accept.
+    func value(after own: [UInt8], _ pages: [MergedPage], _ ballot: Ballot, byteLimit: Int) -> [UInt8] {
+        var value: SharedValue = SharedValue(own, over: pages, byteLimit: min(SharedRound.byteLimit, byteLimit / 4))
+        let affordableCount: Int = SharedRound.evaluatedByteLimit / pages.reduce(1) { $0 + $1.byteCount }
+        for (index, guest) in guests.enumerated() {
+            guard index < affordableCount, let rows = value.rows else {
+                dismiss(guest, .undecided)
+                continue
+            }
+            guard let mutation = try? guest.evaluate(rows, ballot, index + 1), value.add(mutation) else {
+                dismiss(guest, .leftOut)
+                continue
+            }
+            guest.writes[ballot] = !mutation.isEmpty
+        }
+        guests.removeAll { $0.end != nil }
+        if !value.mutation.isEmpty { openBallots.append(ballot) }
+        if own.isEmpty { guestBallots.insert(ballot) }
+        return value.mutation
+    }
+
+    /// Lets a guest return to the queue while the host still holds the partition, unless an earlier value has its write.
+    private func dismiss(_ guest: RoundGuest, _ end: RoundGuest.End) {
+        if !mayBeApplied(guest) { guest.finish(end) }
+    }
+
+    private func mayBeApplied(_ guest: RoundGuest) -> Bool { openBallots.contains { guest.writes[$0] == true } }
+
+    /// Records that no replica has accepted a value.
+    func recordRefusal(_ ballot: Ballot) { openBallots.removeAll { $0 == ballot } }
+
+    /// Records that the value first proposed with a ballot is chosen, or that it needs no proposal.
+    func recordDecision(_ origin: Ballot) { (decided, openBallots) = (origin, [origin]) }
+
+    /// Answers the guests after the host has succeeded.
+    func succeed() {
+        for guest in guests {
+            guest.finish(decided.flatMap { guest.writes[$0] == nil ? nil : .decided($0) } ?? .undecided)
+        }
+    }
+
+    /// Answers the guests after the host has failed. Returns whether the failure concerns only their writes.
+    ///
+    /// A request that writes nothing has seen writes that may be lost, so it starts again.
+    func fail(with error: any Error, _ run: PaxosRun) -> Bool {
+        // Only a failed commit means the same for all writers.
+        let failure: CoordinationFailure =
+            (decided == nil ? nil : error as? CoordinationFailure)
+            ?? .outcomeUnknown(run.request.serial, received: run.received, required: run.rule.needed)
+        for guest in guests {
+            guest.finish(mayBeApplied(guest) ? .failed(failure) : .undecided)
+        }
+        let open: [Ballot] = openBallots + (decided == nil ? run.attempts.map(\.origin) : [])
+        return !open.isEmpty && open.allSatisfy(guestBallots.contains)
+    }
+}
