@@ -36,6 +36,9 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     var participants: UInt64 = .max
     /// The relays, each with the replicas that it sends the commit to.
     private var relays: [(position: Int, targets: UInt64)] = []
+    /// The replicas that got the commit again, directly. Those messages have `directTag` in their tags.
+    private var bypassed: UInt64 = 0
+    private static let directTag: UInt64 = 64
     private var timeoutMilliseconds: UInt32 = 0
     /// Whether the caller will commit again if this attempt fails on a stale placement.
     var mayBeRetried: Bool = false
@@ -132,6 +135,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         else { return false }
         let cutOff: UInt64 = relays[index].position == position ? relays[index].targets : bit
         relays[index].targets &= ~cutOff
+        bypassed |= cutOff
         for target in Positions(cutOff & quorum.silent) { send(to: target, messages) }
         return cutOff & bit != 0
     }
@@ -139,8 +143,9 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private func send(to position: Int, _ messages: ShardMessages) {
         let node: NodeID = plan.set.node(at: position)
         let link: PeerLink = messages.link(to: node, lane: .data)
+        let tag: UInt64 = UInt64(position) | (bypassed >> UInt64(position) & 1 == 0 ? 0 : PaxosCommit.directTag)
         let outcome: SendOutcome = link.begin(
-            .paxosCommit, for: self, tag: UInt64(position), timeoutMilliseconds: timeoutMilliseconds,
+            .paxosCommit, for: self, tag: tag, timeoutMilliseconds: timeoutMilliseconds,
             placement: plan.placement, trace: trace)
         guard outcome == .ready else { return recordFailure(position, node, .nodeDown) }
         message.write(to: &link.output)
@@ -161,17 +166,17 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     }
 
     func waitingOperation(_ tag: UInt64) -> WaitingOperation? {
-        end == nil && quorum.rule.received(1 << tag) > 0 ? .write : nil
+        end == nil && quorum.rule.received(1 << (tag & 63)) > 0 ? .write : nil
     }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        settle(quorum.replicaConfirmed(Int(truncatingIfNeeded: tag)))
+        settle(quorum.replicaConfirmed(Int(tag & 63)))
     }
 
     func failed(_ tag: UInt64, from _: NodeID, _ failure: MessageFailure) {
         if case .timedOut = failure { return deadlinePassed() }
-        let position: Int = Int(truncatingIfNeeded: tag)
-        if bypassRelay(after: position) { return }
+        let position: Int = Int(tag & 63)
+        if tag & PaxosCommit.directTag == 0, bypassed >> tag & 1 != 0 || bypassRelay(after: position) { return }
         let node: NodeID = plan.set.node(at: position)
         guard case .refused(_, let code, _) = failure else { return recordFailure(position, node, .nodeDown) }
         if code == TransportFailure.stalePlacement || code == ReplicaFailure.placementMismatch.rawValue {

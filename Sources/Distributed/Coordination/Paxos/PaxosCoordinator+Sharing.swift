@@ -52,12 +52,20 @@ extension PaxosCoordinator {
         if run.shared == nil { run.shared = SharedRound() }
         run.shared?.add(guests)
     }
+
+    /// Commits a value of this request. A level that is not met fails only the requests that write.
+    func commitOwn(_ decision: PaxosProposal, _ run: PaxosRun) async throws {
+        do { try await commit(decision, run) } catch let failure as CoordinationFailure {
+            guard run.shared?.recordCommitFailure(failure) == true else { throw failure }
+        }
+    }
 }
 
 extension PaxosRequest {
     fileprivate func canShareRound(with other: PaxosRequest) -> Bool {
         table == other.table && serial == other.serial && commit == other.commit && timeouts == other.timeouts
-            && isOnePage == other.isOnePage && read.rowLimit == other.read.rowLimit
+            && usesCommitTime == other.usesCommitTime && isOnePage == other.isOnePage
+            && read.rowLimit == other.read.rowLimit
             && read.command == other.read.command
     }
 }

@@ -127,7 +127,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
                 run.shared?.succeed()
                 return result
             } catch {
-                guard run.shared.take()?.fail(with: error, run) == true, error is CoordinationFailure else {
+                guard run.shared.take()?.fail(run) == true, error is CoordinationFailure else {
                     throw error
                 }
                 run.attempts = []
@@ -170,12 +170,13 @@ package final class PaxosCoordinator: @unchecked Sendable {
     private func completeDecided<Result>(
         _ result: Result?, _ origin: Ballot, _ round: PrepareRound, _ run: PaxosRun
     ) async throws -> Result? {
+        // The commit has an earlier ballot, so it does not end the priority of this one.
+        release(round.ballot, run)
         if let decision = round.latestCommit, decision.origin == origin, !decision.isEmpty {
-            try await commit(decision, run)
-        } else {
-            release(round.ballot, run)
+            try await commitOwn(decision, run)
+        } else if let own = run.attempts.first(where: { $0.origin == origin }) {
             // Only a serial quorum is known to have its rows, which may not meet the request's level.
-            if let own = run.attempts.first(where: { $0.origin == origin }) { try await commit(own, run) }
+            try await commitOwn(own, run)
         }
         return result
     }
@@ -191,7 +192,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         guard try await propose(reproposal, round, run).isChosen else { return nil }
         if let result {
             run.shared?.recordDecision(value.origin)
-            try await commit(reproposal, run)
+            try await commitOwn(reproposal, run)
             return result
         }
         await commitInBackground(reproposal, run)
@@ -230,12 +231,13 @@ package final class PaxosCoordinator: @unchecked Sendable {
         guard responses.isChosen else {
             if !responses.mayBeAccepted { run.shared?.recordRefusal(round.ballot) }
             if !mutation.isEmpty, responses.mayBeAccepted { run.attempts.append(proposal) }
+            if run.shared?.hasOpenWrites == true { run.extendForGuests(host.time) }
             return false
         }
         // Earlier proposals with lower ballots can no longer be decided.
         run.attempts = []
         run.shared?.recordDecision(round.ballot)
-        if !mutation.isEmpty { try await commit(proposal, run) }
+        if !mutation.isEmpty { try await commitOwn(proposal, run) }
         return true
     }
 
@@ -243,13 +245,25 @@ package final class PaxosCoordinator: @unchecked Sendable {
     private func endWithoutWaiting(_ empty: PaxosProposal, _ round: PrepareRound, _ run: PaxosRun) async throws -> Bool
     {
         // A read waits for its empty value, after which the reads behind it need no ballot.
-        if mayReadQuietly(run) { return false }
+        if mayReadQuietly(run) || !run.isRead && mayShowCommitTime(round, run) { return false }
         let reportsQuiet: Bool = view.messages.formats >= .distantRounds && run.plan.set.isSettled
         guard round.isClean || reportsQuiet && round.wasQuiet && run.attempts.isEmpty else { return false }
         // The empty value makes the partition quiet again for the next request.
         if reportsQuiet, !run.isRead, (try? await send(empty, round, run)) != nil { return true }
         release(round.ballot, run)
         return true
+    }
+
+    /// Whether a result may depend on a time that the replicas have not seen. They must then accept the empty value first:
+    ///
+    /// 1. A lease expires by this node's clock after the prepare, so a condition on it fails.
+    /// 2. The client asks a node whose clock is behind, and whose quorum has only seen the time of that prepare.
+    /// 3. The lease would be alive again.
+    private func mayShowCommitTime(_ round: PrepareRound, _ run: PaxosRun) -> Bool {
+        if run.request.usesCommitTime { return true }
+        guard view.clock.data.current / 1_000_000 != run.request.read.nowSeconds else { return false }
+        let page: MergedPage = MergedPage(pages: round.pages(of: .max), covered: nil)
+        return page.pages.contains { $0.covered != nil } || (try? StoredTimes([page]))?.hasExpiringCells ?? true
     }
 
     /// Reads under a ballot that a quorum has promised. Returns nil if a new ballot is needed.

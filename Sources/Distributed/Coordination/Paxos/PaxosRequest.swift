@@ -41,6 +41,8 @@ package struct PaxosRequest {
     /// Nil outside a transaction.
     var memory: TransactionMemory?
     package var repeatable: RepeatableWrite?
+    /// Whether a condition calls a clock function.
+    package var usesCommitTime: Bool = false
 
     package init(
         key: [UInt8], plan: ReplicaPlan, serial: Consistency, commit: Consistency, read: PageRequest,

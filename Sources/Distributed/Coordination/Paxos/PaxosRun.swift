@@ -20,6 +20,7 @@ final class PaxosRun: @unchecked Sendable {
     /// The last ballot, if it was sent with a long round time and has not been released.
     var lastingBallot: Ballot?
     private var hasHadTurn: Bool = false
+    private var isExtendedForGuests: Bool = false
     /// The waiting requests that are decided along with this one.
     var shared: SharedRound?
     var contentionCount = 0
@@ -82,8 +83,17 @@ final class PaxosRun: @unchecked Sendable {
     /// Extends the deadline once, so that a request that has waited for its first promise can use it.
     func beginTurn(_ time: any TimeSource) {
         guard !roundTime.isShort, !exchange(&hasHadTurn, with: true) else { return }
-        let turn: Duration = min(roundTime.turn, request.timeouts.contention / 2)
-        deadlineNanoseconds = max(deadlineNanoseconds, time.monotonicNanoseconds &+ UInt64(turn / .nanoseconds(1)))
+        leaveTime(min(roundTime.turn, request.timeouts.contention / 2), time)
+    }
+
+    /// Extends the deadline once to learn the outcome of a shared value. Its host is the request with the least time left.
+    func extendForGuests(_ time: any TimeSource) {
+        if !exchange(&isExtendedForGuests, with: true) { leaveTime(request.timeouts.contention / 2, time) }
+    }
+
+    private func leaveTime(_ duration: Duration, _ time: any TimeSource) {
+        let nanoseconds: UInt64 = UInt64(max(0, min(1e15, duration / .nanoseconds(1))))
+        deadlineNanoseconds = max(deadlineNanoseconds, time.monotonicNanoseconds &+ nanoseconds)
     }
 
     /// Waits for the partition, or until its holder takes `guest` into its round.

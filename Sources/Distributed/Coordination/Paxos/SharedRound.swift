@@ -11,7 +11,7 @@ final class RoundGuest: Awaited<RoundGuest.End>, @unchecked Sendable {
         case decided(Ballot)
         /// It has not been applied, and never will be.
         case undecided
-        /// The same, because it has thrown an error or its write does not fit. It must be evaluated by itself.
+        /// The same, because it has thrown an error or its write cannot be merged. It must be evaluated by itself.
         case leftOut
         case failed(any Error)
     }
@@ -45,6 +45,10 @@ final class SharedRound {
     /// The ballots under which only guests write.
     private var guestBallots: Set<Ballot> = []
     private var decided: Ballot?
+    /// Set if the decided value will reach all replicas, but has not met its level.
+    private var commitFailure: CoordinationFailure?
+
+    var hasOpenWrites: Bool { guests.contains(where: mayBeApplied) }
 
     func add(_ taken: [RoundGuest]) { guests += taken }
 
@@ -61,8 +65,9 @@ final class SharedRound {
                 dismiss(guest, .undecided)
                 continue
             }
-            guard let mutation = try? guest.evaluate(rows, ballot, index + 1), value.add(mutation) else {
-                dismiss(guest, .leftOut)
+            let evaluated: [UInt8]? = try? guest.evaluate(rows, ballot, index + 1)
+            guard let mutation = evaluated, value.add(mutation) else {
+                dismiss(guest, evaluated.map(value.isTooFull) == true ? .undecided : .leftOut)
                 continue
             }
             guest.writes[ballot] = !mutation.isEmpty
@@ -86,21 +91,36 @@ final class SharedRound {
     /// Records that the value first proposed with a ballot is chosen, or that it needs no proposal.
     func recordDecision(_ origin: Ballot) { (decided, openBallots) = (origin, [origin]) }
 
-    /// Answers the guests after the host has succeeded.
+    /// Returns whether the host can still succeed, because it writes nothing in a value that is certain to be applied.
+    func recordCommitFailure(_ failure: CoordinationFailure) -> Bool {
+        switch failure {
+        case .writeTimedOut(.simple, _, _, _), .writeFailed(.simple, _, _, _, _): commitFailure = failure
+        default: return false
+        }
+        return decided.map(guestBallots.contains) ?? false
+    }
+
+    /// Answers the guests once the decided value is committed, or is certain to be.
     func succeed() {
         for guest in guests {
-            guest.finish(decided.flatMap { guest.writes[$0] == nil ? nil : .decided($0) } ?? .undecided)
+            guard let decided, let writes = guest.writes[decided] else {
+                guest.finish(.undecided)
+                continue
+            }
+            guest.finish((writes ? commitFailure : nil).map { .failed($0) } ?? .decided(decided))
         }
     }
 
     /// Answers the guests after the host has failed. Returns whether the failure concerns only their writes.
     ///
     /// A request that writes nothing has seen writes that may be lost, so it starts again.
-    func fail(with error: any Error, _ run: PaxosRun) -> Bool {
-        // Only a failed commit means the same for all writers.
-        let failure: CoordinationFailure =
-            (decided == nil ? nil : error as? CoordinationFailure)
-            ?? .outcomeUnknown(run.request.serial, received: run.received, required: run.rule.needed)
+    func fail(_ run: PaxosRun) -> Bool {
+        if commitFailure != nil {
+            succeed()
+            return false
+        }
+        let failure: CoordinationFailure = .outcomeUnknown(
+            run.request.serial, received: run.received, required: run.rule.needed)
         for guest in guests {
             guest.finish(mayBeApplied(guest) ? .failed(failure) : .undecided)
         }

@@ -25,6 +25,9 @@ struct SharedValue {
         return true
     }
 
+    /// Whether a mutation would fit if it came earlier in a round.
+    func isTooFull(for later: [UInt8]) -> Bool { later.count <= byteLimit && mutation.count + later.count > byteLimit }
+
     private mutating func merge(_ later: [UInt8]) -> Bool {
         if later.isEmpty { return true }
         // A change of a feed must stay an event of its own, and range tombstones could overlap.

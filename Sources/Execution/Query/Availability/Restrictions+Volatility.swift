@@ -86,3 +86,16 @@ extension Expression {
         }
     }
 }
+
+extension WriteCondition {
+    var isVolatile: Bool {
+        guard case .columns(let conditions) = self else { return false }
+        return conditions.contains { (condition: ColumnCondition) in
+            if case .element(let key) = condition.subject, key.isVolatile { return true }
+            return switch condition.check {
+            case .compare(_, let value), .contains(let value, _, _), .isIn(.list(let value, _)): value.isVolatile
+            case .isIn(.expressions(let values)): values.contains(where: \.isVolatile)
+            }
+        }
+    }
+}

@@ -146,6 +146,7 @@ extension ShardWriter {
             commit: options.commit, read: read, isOnePage: readsFirstRow,
             timeouts: configuration.timeouts.paxos(requested: options.timeout), trace: trace)
         request.repeatable = repeatable(work, options)
+        request.usesCommitTime = work.steps.contains(where: \.plan.condition.isVolatile)
         return request
     }
 

@@ -52,7 +52,7 @@ import Testing
 
     /// Runs one client for each coordinator. Each sends at least one request, and more until the time is over.
     private func load(
-        _ cluster: ClusterUnderTest, through coordinators: [Int], seconds: Int,
+        _ cluster: ClusterUnderTest, through coordinators: [Int], seconds: Int, level: Consistency = .quorum,
         meanwhile: @escaping @Sendable () async throws -> Void = {},
         _ statement: @escaping @Sendable (Int, Int) -> String
     ) throws -> [Answer] {
@@ -64,7 +64,7 @@ import Testing
                     var answers: [Answer] = []
                     repeat {
                         let start = host.time.monotonicNanoseconds
-                        let result = await Self.send(statement(client, answers.count), to: nodes[node])
+                        let result = await Self.send(statement(client, answers.count), to: nodes[node], level)
                         let elapsed = Int((host.time.monotonicNanoseconds - start) / 1_000_000)
                         answers.append(
                             Answer(client: client, number: answers.count, milliseconds: elapsed, result: result))
@@ -99,6 +99,17 @@ import Testing
         let answers = try load(cluster, through: [0], seconds: 2) { _, _ in "UPDATE t SET v = 2 WHERE k = 0 IF v = 1" }
         #expect(answers.allSatisfy { $0.text == "false | 0" })
         #expect(answers.dropFirst().allSatisfy { $0.milliseconds < 120 }, "\(answers.map(\.milliseconds))")
+    }
+
+    @Test func aFailedConditionOnTheClockWaitsUntilTheReplicasKnowItsTime() throws {
+        let cluster = try cluster()
+        try cluster.change("CREATE TABLE ks.leases (k int PRIMARY KEY, until timestamp)")
+        try cluster.run("INSERT INTO leases (k, until) VALUES (0, 0) IF NOT EXISTS")
+        try setRoundTrip(80, in: cluster)
+        let answers = try load(cluster, through: [0], seconds: 1) { _, _ in
+            "DELETE FROM leases WHERE k = 0 IF until > currentTimestamp()"
+        }
+        #expect(answers.allSatisfy { $0.text?.hasPrefix("false") == true && $0.milliseconds >= 160 })
     }
 
     /// The second round tells the replicas the commit time, so it is needed only if that time can be seen.
@@ -246,6 +257,18 @@ import Testing
         }
         #expect(answers.allSatisfy { $0.text == "true" })
         #expect(try cluster.rows("SELECT l FROM t WHERE k = 0", .serial)[0].split(separator: ",").count == 60)
+    }
+
+    @Test func aCommitThatMissesItsLevelFailsOnlyTheRequestThatWrites() throws {
+        let cluster = try cluster()
+        cluster.world.network.split([cluster.machines[2]], from: Array(cluster.machines[..<2]))
+        let answers = try load(cluster, through: Array(repeating: 0, count: 6), seconds: 0, level: .all) { client, _ in
+            client < 2
+                ? "UPDATE t SET v = 1 WHERE k = 9 IF EXISTS"
+                : "INSERT INTO t (k, v) VALUES (9, \(client)) IF NOT EXISTS"
+        }
+        #expect(answers.map { $0.text?.prefix(5) } == ["false", "false", nil, "false", "false", "false"])
+        #expect(try cluster.rows("SELECT v FROM t WHERE k = 9", .serial) == ["2"])
     }
 
     @Test func aRequestThatFailsLeavesTheOthersOfItsRoundAlone() throws {
