@@ -26,6 +26,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     private var rowByteCount: Int = 0
     /// The number of parts that are being read at once.
     private var concurrentCount: Int = 1
+    private var readAhead: ReadAhead = ReadAhead()
     /// Whether a window may have more parts than requests. False once a shared request has not returned all its parts.
     private var hasWideWindows: Bool
     /// Set if this reads one range for another reader.
@@ -347,18 +348,21 @@ final class ReplicaPageRead: @unchecked Sendable {
         request.pushdown = proxy.pushdown(of: command.isSingleRow ? nil : statement, for: run, level)
         let neededCount: Int = min(run.rowCountToFetch, sizing.rowLimit)
         do {
-            return try await fetchWholePartitions(&request, for: part)
+            return try await fetchWholePartitions(&request, sizing, for: part)
         } catch let error as CQLError where TombstoneReport.isCause(of: error) {
             guard ShortReads(run).mayExceed(neededCount, in: request) else { throw error }
             trace?.add("The tombstones may be beyond the rows that are needed: reading only those")
-            request.rowLimit = neededCount
+            (request.rowLimit, readAhead) = (neededCount, ReadAhead())
             return try await send(request, for: part)
         }
     }
 
     /// Raises the request's row limit after each short read.
-    private func fetchWholePartitions(_ request: inout PageRequest, for part: PlacedRead) async throws -> MergedPage {
+    private func fetchWholePartitions(_ request: inout PageRequest, _ sizing: PageSizing, for part: PlacedRead)
+        async throws -> MergedPage
+    {
         let target: Int = request.rowLimit
+        request.rowLimit = readAhead.rowLimit(for: request, sizing)
         while true {
             try read.cancellation?.check()
             if aggregation?.hasEnded == true { throw CancellationError() }
@@ -452,6 +456,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 let isSatisfied: Bool = try await read.drive(run, page, endsInside: endsInside)
                 run.tombstones.report(atLeast: reportedCount)
                 if isSatisfied { return .satisfied }
+                readAhead.record(page, returnedCount: run.rowCount - earlierRowCount)
                 if aggregation == nil {
                     read.noteProgress(through: page.covered?.token ?? command.partitions.end.token)
                 }

@@ -17,8 +17,10 @@ struct ShortReads {
     func rowLimit(for command: ReadCommand, _ sizing: PageSizing) -> Int {
         var count: Int = run.rowCountToFetch
         // A replica counts a resumed partition again: up to its whole quota, or its static row if no other row is left.
+        // The quota matters only if it ends before the page does.
         if command.firstPartitionSlices != nil {
-            count += sizing.partitionRowLimit ?? (run.plan.table.statics.isEmpty ? 0 : 1)
+            let quota: Int? = run.limits.remainingInPartition < count ? sizing.partitionRowLimit : nil
+            count += quota ?? (run.plan.table.statics.isEmpty ? 0 : 1)
         }
         return min(count, SelectRun.maximumInnerPageSize, sizing.rowLimit)
     }
@@ -67,10 +69,13 @@ struct ShortReads {
         if rejectsStaticRows, 2 * liveCount < target { return nil }
         let fillsPage: Bool = liveCount >= target && (!exceedsQuota || lastWhole == nil)
         if !endsInside || fillsPage || liveCount - (countBeforeCut ?? liveCount) >= quota { return page }
-        // Omitted tombstones are counted for the whole page, so those of a partition that is cut off would count twice.
-        // That matters only near the limit, where reading again costs little beside those tombstones.
+        // Omitted tombstones are counted for the whole page, and those of a partition that is cut off are read again. So they
+        // do not count toward the limit. If they are many, reading the page again costs little beside them.
         if let limit = request.tombstoneLimit, page.reportedTombstoneCount > limit / 16 { return nil }
-        return lastWhole.map { MergedPage(pages: page.pages, covered: $0) }
+        guard let lastWhole else { return nil }
+        var trimmed: MergedPage = MergedPage(pages: page.pages, covered: lastWhole)
+        for index in trimmed.pages.indices { trimmed.pages[index].tombstoneCount = 0 }
+        return trimmed
     }
 
     /// Whether a replica may have counted rows that are not live for the coordinator.
