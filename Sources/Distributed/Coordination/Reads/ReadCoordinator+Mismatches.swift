@@ -50,7 +50,6 @@ extension ReadCoordinator {
         }
         #endif
         round.trace?.add("Digest mismatch: the replicas returned different data")
-        if round.request.partitionRowLimit != nil { throw LimitedPagesDiffer() }
         // A filter may pass the merge of two rows that it rejects, and read repair needs every cell.
         var unreduced: Round = round
         unreduced.request.pushdown = nil

@@ -48,6 +48,7 @@ package struct PageRequest: Sendable, Hashable {
     /// Whether dead rows are omitted from the page and enter the digest only as a sum (format 3).
     package var omitsDeadRows = false
     /// The rest of a partition is skipped after this many live rows. Replicas of release 1.4 reject such a request.
+    /// A merged page is then complete only up to its `partitionCuts`.
     package var partitionRowLimit: Int?
     /// Additional single partitions with the same replicas, sorted and after that of `command` (format 13).
     package var further: [ReadCommand] = []
@@ -99,10 +100,6 @@ package struct PageRequest: Sendable, Hashable {
         command.paged(rowCount: rowLimit, hasLazyRanges: clipsRanges(in: table))
     }
 }
-
-/// Replicas differ in a page with a `partitionRowLimit`. Such pages cannot be merged, because each replica may have stopped at
-/// another row of a partition.
-package struct LimitedPagesDiffer: Error {}
 
 /// One replica's response to a page request. Each partition is a fragment encoded as a mutation, so that it can be
 /// merged, compared and sent on as a repair.

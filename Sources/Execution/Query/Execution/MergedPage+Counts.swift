@@ -13,17 +13,27 @@ extension SelectRun {
     /// - Parameter enter: called for each partition, with the number of live rows before it.
     func rowCounts(of page: MergedPage, enter: (ReadCursor, Int) -> Void = { _, _ in }) throws -> (live: Int, dead: Int)
     {
+        var counts: (live: Int, dead: Int) = (0, 0)
+        try visitRows(of: page) { cursor in
+            enter(cursor, counts.live)
+        } row: { _, isLive in
+            if isLive { counts.live += 1 } else { counts.dead += 1 }
+        }
+        return counts
+    }
+
+    /// - Parameter row: also receives whether the row is live by the coordinator's schema.
+    func visitRows(of page: MergedPage, partition: (ReadCursor) -> Void, row: (ReadCursor, Bool) -> Void) throws {
         let cursor: ReadCursor = page.cursor(isReversed: plan.isReversed)
         let slots: RowSlots = CurrentPosition(plan.table).regulars
-        var counts: (live: Int, dead: Int) = (0, 0)
         while true {
             switch try cursor.step() {
-            case .end: return counts
-            case .blocked: return (counts.live, counts.dead + 1)
-            case .partition: enter(cursor, counts.live)
+            case .end: return
+            case .blocked: preconditionFailure("a cursor over pages in memory never blocks")
+            case .partition: partition(cursor)
             case .row:
                 try slots.fill(cursor.row, now: now)
-                if slots.isLive { counts.live += 1 } else { counts.dead += 1 }
+                row(cursor, slots.isLive)
             }
         }
     }

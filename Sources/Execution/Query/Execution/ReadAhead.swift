@@ -2,10 +2,10 @@ import Coordination
 import DataModel
 import Storage
 
-/// Raises the row limit of a scan's requests while most rows that replicas count are hidden from the client. Otherwise a small
+/// Raises the row limit of requests while most rows that replicas count are hidden from the client. Otherwise a small
 /// LIMIT would take a round trip for every few of them.
 ///
-/// A pure value, one for all ranges of a client's page.
+/// A pure value, one for all ranges of a client's page. A named partition says nothing about the next one.
 struct ReadAhead {
     private var rowCount: Int = 0
 
@@ -18,7 +18,9 @@ struct ReadAhead {
     }
 
     func rowLimit(for request: PageRequest, _ sizing: PageSizing) -> Int {
-        guard case .range = request.command.partitions else { return request.rowLimit }
+        guard case .range = request.command.partitions else {
+            return sizing.isContinued ? max(request.rowLimit, rowCount) : request.rowLimit
+        }
         return max(request.rowLimit, min(rowCount, sizing.rowLimit))
     }
 }

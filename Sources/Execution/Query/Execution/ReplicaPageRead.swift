@@ -300,37 +300,29 @@ final class ReplicaPageRead: @unchecked Sendable {
         return try await page(part, part.command, sizing, byteLimit, tombstoneCount: tombstoneCount)
     }
 
-    /// Reads a page, and retries without the per-partition limit if that limit may have cut off needed rows.
+    /// Reads a page, and again with a higher per-partition limit while that limit cuts off needed rows.
     ///
     /// - Parameter tombstoneCount: the number of tombstones that already count against the limit.
     private func page(
         _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, tombstoneCount: Int
     ) async throws -> SizedPage {
         var sizing: PageSizing = sizing
-        if sizing.partitionRowLimit != nil {
+        while true {
             do {
                 let merged: MergedPage = try await fetch(
                     part, command, sizing, byteLimit, tombstoneCount: tombstoneCount)
-                if try hasOnlyLiveRows(merged) { return SizedPage(merged: merged, sizing: sizing) }
-            } catch {
-                guard ReplicaPageRead.isCausedByLimit(error) else { throw error }
+                guard try ShortReads(run).cutsOffRows(merged, sizing) else {
+                    return SizedPage(merged: merged, sizing: sizing)
+                }
+                trace?.add("Short read: reading again with a higher per-partition limit")
+                sizing.raisePartitionLimit()
+            } catch CQLError.readFailure where sizing.partitionRowLimit != nil {
+                // Replicas of release 1.4 fail such requests.
+                trace?.add("Reading again without a per-partition limit")
+                sizing.disablePartitionLimit()
             }
-            trace?.add("Reading again without a per-partition limit")
-            sizing.disablePartitionLimit()
         }
-        return SizedPage(
-            merged: try await fetch(part, command, sizing, byteLimit, tombstoneCount: tombstoneCount), sizing: sizing)
     }
-
-    /// Returns whether the per-partition limit may have caused the error. Replicas of release 1.4 fail such requests.
-    private static func isCausedByLimit(_ error: any Error) -> Bool {
-        if case .readFailure? = error as? CQLError { return true }
-        return error is LimitedPagesDiffer
-    }
-
-    /// Returns whether every row that the replicas counted is live on the coordinator too. A row with only dropped
-    /// columns is not, nor is a hidden view row.
-    private func hasOnlyLiveRows(_ page: MergedPage) throws -> Bool { try run.rowCounts(of: page).dead == 0 }
 
     private func fetch(
         _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, tombstoneCount: Int

@@ -241,7 +241,7 @@ final class SelectRead: @unchecked Sendable {
         var firstSlices: [ClusteringSlice]?
         if let resuming {
             let token = Token(ofKey: resuming.partitionKey.span.bytes)
-            if resuming.rowMark.isEmpty {
+            if resuming.rowMark.isEmpty || resuming.remainingInPartition == 0 && !plan.isAggregate {
                 start = .after(token, resuming.partitionKey)
             } else {
                 start = .before(token, resuming.partitionKey)

@@ -1,0 +1,83 @@
+import Cluster
+import Coordination
+import DataModel
+import Primitives
+import SimulatedHost
+import Testing
+
+@testable import Query
+
+/// Limits must give the right rows in few round trips, whatever makes a replica count other rows than the coordinator.
+@Suite struct LimitCostTests {
+    enum Cause: CaseIterable {
+        case missedInserts, missedDeletions, droppedColumn
+    }
+
+    /// The rows of each partition, and how many of the first ones the cause affects.
+    struct Shape {
+        var counts: [(rows: Int, affected: Int)]
+
+        init(_ kind: UInt64, _ random: inout SplitMix64) {
+            switch kind {
+            case 0: counts = (0..<120).map { _ in (150, Int.random(in: 0..<10, using: &random) == 0 ? 1 : 0) }
+            case 1: counts = (0..<300).map { _ in (8, Int.random(in: 0..<9, using: &random)) }
+            case 2: counts = [(16_000, 15_998)] + (0..<5).map { _ in (150, 0) }
+            default:
+                counts = (0..<60).map { _ in
+                    (200, Int.random(in: 0..<4, using: &random) == 0 ? Int.random(in: 0..<201, using: &random) : 0)
+                }
+            }
+        }
+    }
+
+    private func cluster(_ shape: Shape, _ cause: Cause) throws -> ClusterUnderTest {
+        let cluster = try ClusterUnderTest("CREATE TABLE ks.t (k int, c int, v int, old int, PRIMARY KEY (k, c))")
+        func change(_ statement: String, _ level: Consistency, _ rows: ((rows: Int, affected: Int)) -> Range<Int>)
+            throws
+        {
+            for (key, count) in shape.counts.enumerated() {
+                for first in stride(from: rows(count).lowerBound, to: rows(count).upperBound, by: 500) {
+                    let list = (first..<min(first + 500, rows(count).upperBound)).map(String.init)
+                    try cluster.run("\(statement) WHERE k = \(key) AND c IN (\(list.joined(separator: ", ")))", level)
+                }
+            }
+        }
+        try change("UPDATE t SET v = 1", .all) { $0.affected..<$0.rows }
+        if cause == .missedInserts {
+            try cluster.alone(0) { _ in try change("UPDATE t SET v = 1", .one) { 0..<$0.affected } }
+        } else {
+            try change("UPDATE t SET old = 1", .all) { 0..<$0.affected }
+        }
+        if cause == .missedDeletions {
+            try cluster.alone(0) { _ in try change("DELETE FROM t", .one) { 0..<$0.affected } }
+        }
+        if cause == .droppedColumn { try cluster.change("ALTER TABLE t DROP old", formats: .first) }
+        return cluster
+    }
+
+    /// The round trips may grow with the logarithm of the hidden rows, and with the pages that they fill. They must not grow
+    /// with the number of partitions.
+    @Test(arguments: Cause.allCases, 0..<12 as Range<UInt64>)
+    func limitsAreRightAndCheap(cause: Cause, seed: UInt64) throws {
+        var random = SplitMix64(state: seed)
+        let shape = Shape(seed / 3, &random)
+        let cluster = try cluster(shape, cause)
+        let quota = [1, 1, 3, 20][Int.random(in: 0..<4, using: &random)]
+        let expected = shape.counts.enumerated().map { key, count in
+            ((cause == .missedInserts ? 0 : count.affected)..<count.rows).prefix(quota).map { "\(key) | \($0)" }
+        }
+        let (statement, rows): (String, [String]) =
+            switch seed % 3 {
+            case 0: ("SELECT k, c FROM t WHERE k = 0 LIMIT \(quota)", expected[0])
+            case 1: ("SELECT DISTINCT k FROM t", expected.indices.filter { !expected[$0].isEmpty }.map(String.init))
+            default: ("SELECT k, c FROM t PER PARTITION LIMIT \(quota)", Array(expected.joined()))
+            }
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(5), maximum: .milliseconds(5))
+        let start = cluster.world.nowNanoseconds
+        #expect(try cluster.pages(statement, size: 5_000).joined().sorted() == rows.sorted(), "\(statement)")
+        let roundTrips = (cluster.world.nowNanoseconds - start) / 10_000_000
+        // A mismatch adds a round trip for the data, and one for the repair.
+        #expect(roundTrips <= (cause == .droppedColumn ? 15 : 35), "\(statement) on \(shape.counts.count) partitions")
+    }
+}
