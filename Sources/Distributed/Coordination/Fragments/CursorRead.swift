@@ -28,6 +28,13 @@ package struct CursorRead: @unchecked Sendable {
         return true
     }
 
+    /// Like `start`, for a caller that waits for the commit log itself.
+    func runSlice() throws -> Bool {
+        guard try consumer.consume(cursor, endsInside: endsInside) != .paused else { return false }
+        recordCompletion()
+        return true
+    }
+
     /// Reads the rest, and waits until it is durable. Returns true if the consumer needs no more rows.
     @discardableResult
     package func finish(on replica: ReplicaShard) async throws -> Bool {

@@ -154,6 +154,26 @@ package struct FragmentReader: Sendable {
 }
 
 extension ReplicaShard {
+    /// Reads a command of this shard for one time slice. Returns the position up to which the commit log must be durable
+    /// before anybody sees the rows, or nil if the read has not ended.
+    func readInline(_ command: ReadCommand, of table: TableStore, into consumer: any RowConsumer) throws -> LogPosition?
+    {
+        if let address = RowAddress(of: command), let finder = RowFinder(table, on: self, for: consumer) {
+            defer { finder.releaseMemory() }
+            switch try finder.find(address) {
+            case .needsCursor: break
+            case .none:
+                _ = try consumer.consume(nil, at: address)
+                return store.lastReadPosition
+            case .row(let row):
+                _ = try consumer.consume(row, at: address)
+                return store.lastReadPosition
+            }
+        }
+        let read: CursorRead = CursorRead(consumer.cursor(command, in: table), into: consumer)
+        return try read.runSlice() ? read.cursor.lastPosition : nil
+    }
+
     /// Reads this shard's part of a command, and returns once that is durable. Returns true if no more rows are needed.
     @discardableResult
     func read(_ command: ReadCommand, of id: UUID, into consumer: any RowConsumer, endsInside: Bool = false)

@@ -8,11 +8,15 @@ package struct RowAddress: Sendable {
     package let clustering: [UInt8]
 
     /// Returns nil if the command can select several rows.
-    init?(of commands: [ReadCommand], at index: Int) {
+    @inline(__always)
+    init?(of command: borrowing ReadCommand) {
         // `ReadCommand.isSingleRow` would copy the command, which costs half as much as the lookup.
-        guard case .one(let token, let key) = commands[index].partitions, case let slices = commands[index].slices,
-            slices.count == 1, slices[0].isSingleRow, commands[index].firstPartitionSlices == nil
+        guard case let partitions = command.partitions, case .one(let token, let key) = partitions,
+            case let slices = command.slices, slices.count == 1, slices[0].isSingleRow,
+            command.firstPartitionSlices == nil
         else { return nil }
         (self.token, self.key, self.clustering) = (token, key, slices[0].start)
     }
+
+    init?(of commands: [ReadCommand], at index: Int) { self.init(of: commands[index]) }
 }

@@ -161,7 +161,7 @@ package struct PaxosPropose: Sendable, Hashable {
     package let key: [UInt8]
     package let proposal: PaxosProposal
     /// Applied before the proposal is accepted.
-    package let decision: PaxosProposal?
+    package var decision: PaxosProposal?
     /// The oldest finished-truncation stamp among the replicas that were read for the value; nil before
     /// `FormatVersion.checkedWrites`.
     package var truncation: Int64?

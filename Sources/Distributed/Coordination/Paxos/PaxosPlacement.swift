@@ -73,9 +73,10 @@ package final class PaxosPlacement: @unchecked Sendable {
         plan(of: table, token)?.set.fingerprint == fingerprint
     }
 
-    /// Waits until this node reaches the coordinator's epoch. Returns false if it already had, or on timeout.
+    func isBehind(_ stamp: PlacementStamp) -> Bool { stamp.epoch > applied.epoch }
+
+    /// Waits until this node reaches the coordinator's epoch. Returns false on timeout.
     func catchUp(with stamp: PlacementStamp) async -> Bool {
-        guard stamp.epoch > applied.epoch else { return false }
-        return await applied.wait(for: stamp.epoch, within: PaxosPlacement.catchUpTimeout, on: loop)
+        await applied.wait(for: stamp.epoch, within: PaxosPlacement.catchUpTimeout, on: loop)
     }
 }

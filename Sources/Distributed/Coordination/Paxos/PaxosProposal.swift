@@ -23,9 +23,11 @@ package struct PaxosProposal: Hashable, Sendable {
     var repeatable: RepeatableWrite.Record?
 
     package static let ancestorLimit = 16
+    /// The ancestors of a partition's first value.
+    package static let noAncestors: [Ballot] = [.none]
 
     package init(
-        ballot: Ballot, origin: Ballot? = nil, ancestors: [Ballot] = [.none], mutation: [UInt8],
+        ballot: Ballot, origin: Ballot? = nil, ancestors: [Ballot] = PaxosProposal.noAncestors, mutation: [UInt8],
         transaction: TransactionRecord? = nil, outcome: [UInt8]? = nil
     ) {
         (self.transaction, self.outcome) = (transaction, outcome)
@@ -54,7 +56,12 @@ package struct PaxosProposal: Hashable, Sendable {
 
     /// The ancestors of the value that follows this one.
     package var lineage: [Ballot] {
-        Array(([origin] + ancestors).prefix(internalLimit(PaxosProposal.ancestorLimit, small: 3)))
+        let count: Int = min(ancestors.count + 1, internalLimit(PaxosProposal.ancestorLimit, small: 3))
+        var lineage: [Ballot] = []
+        lineage.reserveCapacity(count)
+        lineage.append(origin)
+        lineage.append(contentsOf: ancestors.prefix(count - 1))
+        return lineage
     }
 
     //     proposal := ballot (16) · origin (16) · u8 count · ancestor (16) * · u32 length · mutation
@@ -105,10 +112,15 @@ package struct PaxosProposal: Hashable, Sendable {
         self.repeatable = RepeatableWrite.Record(id: try reader.readIdentifier(), timestamp: try reader.readInt64())
     }
 
+    package var encodedByteCount: Int {
+        37 + Ballot.byteCount * ancestors.count + mutation.count + (transaction?.encodedByteCount ?? 0)
+            + (outcome.map { 4 + $0.count } ?? 0) + (repeatable == nil ? 0 : 24)
+    }
+
     package var encoded: [UInt8] {
-        let recordByteCount: Int = 64 * (transaction?.participants.count ?? 0)
-        var writer = ByteWriter(capacity: 64 + Ballot.byteCount * ancestors.count + mutation.count + recordByteCount)
+        var writer = ByteWriter(capacity: encodedByteCount)
         write(to: &writer)
+        invariant(writer.count == encodedByteCount, "a proposal knows its size")
         return writer.array()
     }
 

@@ -12,15 +12,14 @@ package final class PartitionLocks {
     private final class LockWaiter: @unchecked Sendable {
         var since: Int64 = .max
         var guest: RoundGuest?
-        var continuation: UnsafeContinuation<Bool, Never>?
+        /// Nil once it has ended.
+        var completion: ((Bool) -> Void)?
         var timer: (any LoopTimer)?
 
         func end(_ hasEntered: Bool) {
             timer?.cancel()
             (timer, guest) = (nil, nil)
-            let waiting = continuation
-            continuation = nil
-            waiting?.resume(returning: hasEntered)
+            completion.take()?(hasEntered)
         }
     }
 
@@ -33,32 +32,44 @@ package final class PartitionLocks {
     /// - Parameter since: when the request started. It keeps a transaction from going to the back of each of its
     ///   queues.
     package func enter(_ token: Token, since: Int64 = .max, within limit: Duration, on loop: any Loop) async -> Bool {
-        await enter(token, since: since, guest: nil, within: limit, on: loop)
-    }
-
-    /// Also returns false if the holder takes `guest` out of the queue.
-    func enter(_ token: Token, since: Int64, guest: RoundGuest?, within limit: Duration, on loop: any Loop) async
-        -> Bool
-    {
         loop.mustBeCurrent()
         if enterIfFree(token) { return true }
-        let waiter = LockWaiter()
-        (waiter.since, waiter.guest) = (since, guest)
         return await withUnsafeContinuation { continuation in
-            waiter.continuation = continuation
-            waiter.timer = loop.schedule(after: limit) { waiter.end(false) }
-            let earlier: Int? = waiting[token]?.lastIndex { $0.since <= since }
-            waiting[token]?.insert(waiter, at: earlier.map { $0 + 1 } ?? 0)
+            addWaiter(token, since: since, nil, within: limit, on: loop) { continuation.resume(returning: $0) }
         }
     }
 
-    func enterIfFree(_ token: Token) -> Bool {
-        guard waiting[token] == nil else { return false }
-        waiting[token] = []
-        return true
+    /// Waits for a lock that is held. The completion runs as a job of its own, and not inside the holder's `leave`.
+    ///
+    /// - Parameter completion: receives false on timeout, or if the holder takes `guest` out of the queue.
+    func queue(
+        for token: Token, since: Int64 = .max, as guest: RoundGuest? = nil, within limit: Duration, on loop: any Loop,
+        _ completion: @escaping @Sendable (Bool) -> Void
+    ) {
+        addWaiter(token, since: since, guest, within: limit, on: loop) { hasEntered in
+            loop.execute { completion(hasEntered) }
+        }
     }
 
-    func isHeld(_ token: Token) -> Bool { waiting[token] != nil }
+    private func addWaiter(
+        _ token: Token, since: Int64, _ guest: RoundGuest?, within limit: Duration, on loop: any Loop,
+        _ completion: @escaping (Bool) -> Void
+    ) {
+        invariant(isHeld(token), "a request waits only for a lock that is held")
+        let waiter = LockWaiter()
+        (waiter.since, waiter.guest, waiter.completion) = (since, guest, completion)
+        waiter.timer = loop.schedule(after: limit) { waiter.end(false) }
+        let earlier: Int? = waiting[token]?.lastIndex { $0.since <= since }
+        waiting[token]?.insert(waiter, at: earlier.map { $0 + 1 } ?? 0)
+    }
+
+    func enterIfFree(_ token: Token) -> Bool {
+        guard let queue = waiting.updateValue([], forKey: token) else { return true }
+        waiting[token] = queue
+        return false
+    }
+
+    func isHeld(_ token: Token) -> Bool { !waiting.isEmpty && waiting[token] != nil }
 
     /// Removes the oldest waiters that can share the holder's round.
     func takeGuests(of token: Token, limit: Int, where canShare: (RoundGuest) -> Bool) -> [RoundGuest] {
@@ -70,7 +81,7 @@ package final class PartitionLocks {
             guests.append(guest)
             waiter.end(false)
         }
-        waiting[token] = queue.filter { $0.continuation != nil }
+        waiting[token] = queue.filter { $0.completion != nil }
         return guests
     }
 
@@ -80,7 +91,7 @@ package final class PartitionLocks {
         guard var queue = waiting.removeValue(forKey: token) else { return }
         while !queue.isEmpty {
             let next: LockWaiter = queue.removeFirst()
-            guard next.continuation != nil else { continue }
+            guard next.completion != nil else { continue }
             waiting[token] = queue
             next.end(true)
             return

@@ -390,6 +390,16 @@ public final class ReplicaShard: @unchecked Sendable {
         return position
     }
 
+    /// As `writeImmediately`, but it also returns nil if `applyWhenAdmitted` may succeed after a wait.
+    func writeUnlessWaiting(_ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket) throws(ReplicaError)
+        -> LogPosition?
+    {
+        do { return try writeImmediately(mutation, to: table, ticket) } catch {
+            guard error.isTemporary else { throw error }
+            return nil
+        }
+    }
+
     /// Checks a mutation and applies it, without waiting.
     ///
     /// Hot: once per write.

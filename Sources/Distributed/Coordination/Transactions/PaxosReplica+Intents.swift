@@ -50,11 +50,6 @@ extension PaxosReplica {
         openIntents.add(value, at: shard.host.time.monotonicNanoseconds)
     }
 
-    /// Whether a proposal is an intent for a table that a backup is recording here.
-    func isBackedUp(_ request: PaxosPropose) -> Bool {
-        request.proposal.transaction != nil && shard.recordsGroups(of: request.table)
-    }
-
     /// How long a partition's state is kept, unless that is below the minimum.
     func graceSeconds(of table: UUID, _ key: [UInt8]) -> Int {
         if let outcomeRetentionSeconds, OutcomeKey.matches(key) { return outcomeRetentionSeconds }
@@ -91,9 +86,10 @@ extension PaxosReplica {
         else {
             return false
         }
-        let state: PaxosState = try await withPartitionLock(participant.token) { () throws(ReplicaError) in
-            try await read(participant.table, participant.key, participant.token).state
-        }
+        let token: Token = participant.token
+        guard await locks.enter(token, within: PaxosReplica.lockTimeout, on: loop) else { throw .storage(.overloaded) }
+        defer { locks.leave(token) }
+        let state: PaxosState = try await read(participant.table, participant.key, token).state
         return [state.accepted, state.committed].contains { $0?.origin == entry.origin && $0?.transaction != nil }
     }
 

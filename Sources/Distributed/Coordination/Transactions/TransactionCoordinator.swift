@@ -73,9 +73,9 @@ package final class TransactionCoordinator: Sendable {
             seniority.withLock { $0.removeOldest(for: tokens, now: host.time.monotonicNanoseconds) }
             ?? resolver.shards[0].view.clock.next()
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
-        let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token, waits: false) {
-            partition, paxos in
-            try TransactionPart(partition, of: request, since: since, deadline: deadline, paxos)
+        let parts: [TransactionPart] = try await resolver.gather(request.partitions, by: \.token) {
+            partition, paxos, completion in
+            completion(Result { try TransactionPart(partition, of: request, since: since, deadline: deadline, paxos) })
         }
         defer {
             for part in parts { resolver.shard(of: part.token).loop.execute { part.end() } }
@@ -86,7 +86,7 @@ package final class TransactionCoordinator: Sendable {
             guard
                 await queue.enter(
                     tokens, shared: shared, since: since, within: request.timeouts.contention, on: resolver.currentLoop)
-            else { throw try await each([parts[0]], waits: false) { $0.lockTimedOut() }[0] }
+            else { throw try await each([parts[0]]) { $1(.success($0.lockTimedOut())) }[0] }
             defer { queue.leave(tokens) }
             try await lock(exclusive)
             return try await execute(parts, request, since: since, body)
@@ -109,7 +109,7 @@ package final class TransactionCoordinator: Sendable {
         var isRetry: Bool = false
         while true {
             let snapshots: [PartitionSnapshot] = try await each(parts) { [isRetry] in
-                try await $0.prepare(isRetry: isRetry)
+                $0.prepare(isRetry: isRetry, $1)
             }
             isRetry = true
             if isLikelyToAbort(snapshots) { continue }
@@ -129,7 +129,7 @@ package final class TransactionCoordinator: Sendable {
             guard try await areUnchanged(parts.filter(\.isShared)) else { continue }
             guard case .success(let (effects, value)) = choice, !effects.allSatisfy(\.isEmpty) else {
                 // Validate after an error too: it may come from rows that never existed at the same time.
-                if try await each(parts.filter { !$0.isShared }, { try await $0.validate() }).contains(false) {
+                if try await each(parts.filter { !$0.isShared }, { $0.validate($1) }).contains(false) {
                     continue
                 }
                 return try choice.get().1
@@ -143,7 +143,7 @@ package final class TransactionCoordinator: Sendable {
         #if PLANTS
         if InjectedBug.isEnabled(.readWithoutIntent) { return true }
         #endif
-        return try await !each(shared) { try await $0.isUnchanged() }.contains(false)
+        return try await !each(shared) { $0.checkUnchanged($1) }.contains(false)
     }
 
     /// Whether another request came between the prepare rounds. Preparing again costs less than an abort.
@@ -159,7 +159,7 @@ package final class TransactionCoordinator: Sendable {
     private func lock(_ parts: [TransactionPart]) async throws {
         var last: Token?
         for part in parts.sorted(by: { $0.token < $1.token }) where part.token != last {
-            _ = try await each([part]) { try await $0.lock() }
+            _ = try await each([part]) { $0.lock($1) }
             last = part.token
         }
     }
@@ -176,15 +176,17 @@ package final class TransactionCoordinator: Sendable {
         request.trace?.add("Proposing intents in \(voters.count) partitions")
         let votes: [TransactionPart.Vote]
         do {
-            votes = try await resolver.map(indexes.map { (parts[$0], effects[$0]) }, by: \.0.token) { pair, _ in
-                await pair.0.propose(pair.1, record)
+            votes = try await resolver.gather(indexes.map { (parts[$0], effects[$0]) }, by: \.0.token) {
+                pair, _, completion in
+                pair.0.propose(pair.1, record, completion)
             }
         } catch { throw unknownOutcome(request) }
         if try await verdict(votes, of: voters, record, request, since: since) == .aborted { return .aborted }
         do {
             try await resolver.recordForBackups(indexes.map { (parts[$0].run, effects[$0].mutation) })
-            _ = try await each(voters) { try await $0.commit() }
-            _ = try await each(voters, waits: false) { $0.announceSettlement() }
+            _ = try await each(voters) { $0.commit($1) }
+            // The parts keep their locks until they end, in a later job of the same loops.
+            for part in voters { part.run.paxos.loop.execute { part.announceSettlement() } }
         } catch let failure as CoordinationFailure {
             throw failure
         } catch {
@@ -220,7 +222,7 @@ package final class TransactionCoordinator: Sendable {
         if findings.contains(.discarded) { return .aborted }
         // One partition is not enough: a truncation that this node has missed makes it forget a commit.
         guard !findings.isEmpty, findings.allSatisfy({ $0 == .absent(isCertain: true) }),
-            let undisturbed = try? await each(parts, { $0.isUndisturbed }), undisturbed.contains(true)
+            let undisturbed = try? await each(parts, { $1(.success($0.isUndisturbed)) }), undisturbed.contains(true)
         else {
             throw unknownOutcome(request)
         }
@@ -232,9 +234,9 @@ package final class TransactionCoordinator: Sendable {
     }
 
     private func each<Value: Sendable>(
-        _ parts: [TransactionPart], waits: Bool = true,
-        _ body: @escaping @Sendable (TransactionPart) async throws -> Value
+        _ parts: [TransactionPart],
+        _ start: @escaping @Sendable (TransactionPart, @escaping TransactionPart.Completion<Value>) -> Void
     ) async throws -> [Value] {
-        try await resolver.map(parts, by: \.token, waits: waits) { part, _ in try await body(part) }
+        try await resolver.gather(parts, by: \.token) { part, _, completion in start(part, completion) }
     }
 }

@@ -3,10 +3,13 @@ import DataModel
 import Environment
 import Storage
 
-/// The coordinator's Paxos state for one partition of a transaction.
+/// The coordinator's Paxos state for one partition of a transaction. Its steps take a completion, which may be called before
+/// they return. Only a read of several pages needs a task.
 ///
 /// Confined to the partition's loop; `Sendable` is unchecked for that reason.
 final class TransactionPart: @unchecked Sendable {
+    typealias Completion<Value> = @Sendable (Result<Value, any Error>) -> Void
+
     /// The outcome of proposing an intent.
     enum Vote: Sendable {
         case chosen
@@ -20,6 +23,15 @@ final class TransactionPart: @unchecked Sendable {
         let replicas: UInt64?
         let incarnation: UInt64
         let truncation: Int64
+    }
+
+    /// The state of `prepare` at one of its ballots.
+    private struct Preparation: Sendable {
+        let initialContentionCount: Int
+        let completion: Completion<PartitionSnapshot>
+        var ballotCount: Int = 0
+        var truncation: Int64 = 0
+        var incarnation: UInt64 = 0
     }
 
     let token: Token
@@ -72,7 +84,10 @@ final class TransactionPart: @unchecked Sendable {
     }
 
     /// Waits for the earlier requests of this node.
-    func lock() async throws(CoordinationFailure) { try await run.enter(paxos.host.time, on: paxos.loop) }
+    func lock(_ completion: @escaping Completion<Void>) {
+        if run.enterIfFree() { return completion(.success(())) }
+        run.queue { completion($0.map { .failure($0) } ?? .success(())) }
+    }
 
     func lockTimedOut() -> CoordinationFailure { run.lockTimedOut() }
 
@@ -81,51 +96,72 @@ final class TransactionPart: @unchecked Sendable {
     /// Gets promises, finishes any unfinished proposal in the partition, and reads it.
     ///
     /// - Parameter isRetry: makes younger writers of a shared partition wait.
-    func prepare(isRetry: Bool) async throws -> PartitionSnapshot {
+    func prepare(isRetry: Bool, _ completion: @escaping Completion<PartitionSnapshot>) {
         run.isHolding = isRetry
         change.take()?.end()
         round = nil
-        let initialContentionCount: Int = run.contentionCount
-        var ballotCount: Int = 0
-        while true {
-            ballotCount += 1
-            let shard: ReplicaShard = paxos.replica.shard
-            let truncation: Int64 = shard.admission.truncations?.finished(partition.table) ?? 0
-            let incarnation: UInt64 = paxos.replica.incarnation(of: partition.table)
-            let attempt: PrepareRound? =
-                isShared ? try await readShared(run.request.read) : try await paxos.prepareUntilPromised(run)
-            guard let promised = attempt else {
-                isShared = false
-                continue
-            }
-            round = promised
-            if !isShared, try await !isClear(promised) { continue }
-            guard let pages = try await read(partition.reads, first: promised, promised) else {
+        prepare(after: Preparation(initialContentionCount: run.contentionCount, completion: completion))
+    }
+
+    private func prepare(after earlier: Preparation) {
+        var state: Preparation = earlier
+        state.ballotCount += 1
+        state.truncation = paxos.replica.shard.admission.truncations?.finished(partition.table) ?? 0
+        state.incarnation = paxos.replica.incarnation(of: partition.table)
+        let resume: Completion<PrepareRound?> = { [self, state] result in
+            do { try read(under: try result.get(), state) } catch { state.completion(.failure(error)) }
+        }
+        if isShared { readShared(run.request.read, resume) } else { promises(for: .clear, resume) }
+    }
+
+    /// Reports the promises with which a goal was reached, or nil if it needs another ballot.
+    private func promises(for goal: Proposer.Goal, _ completion: @escaping Completion<PrepareRound?>) {
+        run.pursue(goal) { [self] result in completion(result.map { $0 == .done ? run.proposer.promises : nil }) }
+    }
+
+    private func read(under promised: PrepareRound?, _ state: Preparation) throws {
+        guard let promised else {
+            isShared = false
+            return prepare(after: state)
+        }
+        round = promised
+        var first: PartitionPages = PartitionPages(partition.reads[0])
+        try first.add(promised)
+        if first.next == nil, partition.reads.count == 1 { return finishPreparing([first.pages], promised, state) }
+        paxos.host.background.run("read for a transaction", on: paxos.loop) { [self, first] in
+            do {
+                let reads: [PartitionPages] = [first] + partition.reads.dropFirst().map(PartitionPages.init)
+                if let pages = try await read(reads, promised) { return finishPreparing(pages, promised, state) }
                 run.isHolding = isShared
-                continue
-            }
-            versionAtRead = PartitionVersion(
-                replicas: run.plan.set.fingerprint, incarnation: incarnation, truncation: truncation)
-            let participant: TransactionRecord.Participant = TransactionRecord.Participant(
-                table: partition.table, incarnation: incarnation, key: partition.key, origin: promised.ballot)
-            isReadOnce =
-                isShared && promised.ballot.isNone && !run.isHolding && pages.joined().count == 1
-                && promised.unanimousPage != nil
-            if !isShared || run.isHolding { renewPriority(promised) }
-            return PartitionSnapshot(
-                pages: pages, outcome: promised.latestCommit?.outcome, participant: participant,
-                wasContended: !isShared && (ballotCount > 1 || run.contentionCount > initialContentionCount))
+                prepare(after: state)
+            } catch { state.completion(.failure(error)) }
         }
     }
 
+    private func finishPreparing(_ pages: [[MergedPage]], _ promised: PrepareRound, _ state: Preparation) {
+        versionAtRead = PartitionVersion(
+            replicas: run.plan.set.fingerprint, incarnation: state.incarnation, truncation: state.truncation)
+        let participant: TransactionRecord.Participant = TransactionRecord.Participant(
+            table: partition.table, incarnation: state.incarnation, key: partition.key, origin: promised.ballot)
+        isReadOnce =
+            isShared && promised.ballot.isNone && !run.isHolding && pages.joined().count == 1
+            && promised.unanimousPage != nil
+        if !isShared || run.isHolding { renewPriority() }
+        let wasContended: Bool =
+            !isShared && (state.ballotCount > 1 || run.contentionCount > state.initialContentionCount)
+        state.completion(
+            .success(
+                PartitionSnapshot(
+                    pages: pages, outcome: promised.latestCommit?.outcome, participant: participant,
+                    wasContended: wasContended)))
+    }
+
     /// Repeats the ballot while other parts are being read, or the replicas would let younger requests overtake it.
-    private func renewPriority(_ promised: PrepareRound) {
+    private func renewPriority() {
         renewal = paxos.loop.schedule(after: run.roundTime.renewalInterval) { [self] in
-            renewPriority(promised)
-            paxos.host.background.run("keep a transaction's turn", on: paxos.loop) { [self] in
-                guard round?.ballot == promised.ballot else { return }
-                _ = await paxos.prepareRound(isShared ? .none : promised.ballot, emptyRead, promised.asked, run)
-            }
+            guard let promised = round else { return }
+            renewPriority()
+            paxos.prepareRound(isShared ? .none : promised.ballot, emptyRead, promised.asked, run) { _ in }
         }
     }
 
@@ -135,93 +171,86 @@ final class TransactionPart: @unchecked Sendable {
         return read
     }
 
-    /// Reads at a moment when nothing is being decided. Returns nil if the partition has begun to move.
+    /// Reads at a moment when nothing is being decided. Reports nil if the partition has begun to move.
     ///
     /// - Parameter isLast: whether the read ends the part's priority, instead of taking it when it meets a writer.
-    private func readShared(_ read: PageRequest, isLast: Bool = false) async throws -> PrepareRound? {
-        var stallCount: Int = 0
-        while true {
-            guard run.remainingTime(paxos.host.time) > .zero else { throw run.failure }
+    private func readShared(
+        _ read: PageRequest, isLast: Bool = false, stallCount: Int = 0,
+        _ completion: @escaping Completion<PrepareRound?>
+    ) {
+        let targets: UInt64
+        do {
+            guard run.remainingTime > .zero else { throw run.failure }
             try paxos.followPlacement(run)
-            guard run.plan.set.isSettled else { return nil }
-            let responses: PrepareRound = await paxos.prepareRound(
-                .none, run.request.limited(read), try paxos.participants(run), run)
-            if responses.isUnanimous { return responses }
-            stallCount = responses.highest > run.highest ? 0 : stallCount + 1
+            guard run.plan.set.isSettled else { return completion(.success(nil)) }
+            targets = try paxos.participants(run)
+        } catch { return completion(.failure(error)) }
+        paxos.prepareRound(.none, run.request.limited(read), targets, run) { [self] responses in
+            if responses.isUnanimous { return completion(.success(responses)) }
+            let stalls: Int = responses.highest > run.highest ? 0 : stallCount + 1
             (run.highest, run.received, run.isHolding) = (
                 max(run.highest, responses.highest), run.rule.received(responses.promised), !isLast
             )
-            if stallCount >= TransactionPart.stallLimit, let promised = try await endStalledBallot() { return promised }
-            try await paxos.backOff(run)
+            let retry: @Sendable () -> Void = { [self] in
+                run.backOff { [self] in readShared(read, isLast: isLast, stallCount: stalls, completion) }
+            }
+            guard stalls >= TransactionPart.stallLimit else { return retry() }
+            endStalledBallot { if case .success(nil) = $0 { retry() } else { completion($0) } }
         }
     }
 
     /// Reads with a ballot and an empty value, after which the partition is quiet. Younger readers leave that to an older one.
-    private func endStalledBallot() async throws -> PrepareRound? {
-        guard run.since < paxos.quieting[token] ?? .max else { return nil }
+    private func endStalledBallot(_ completion: @escaping Completion<PrepareRound?>) {
+        guard run.since < paxos.quieting[token] ?? .max else { return completion(.success(nil)) }
         paxos.quieting[token] = run.since
-        defer { if paxos.quieting[token] == run.since { paxos.quieting[token] = nil } }
-        guard let promised = try await paxos.prepareOnce(run) else { return nil }
-        defer { paxos.release(promised.ballot, run) }
-        if promised.unfinished != nil, try await !isClear(promised) { return nil }
-        round = promised
-        return try await validate() ? promised : nil
+        promises(for: .quiet) { [self] result in
+            if let ballot = run.proposer.promises?.ballot { paxos.release(ballot, run) }
+            if paxos.quieting[token] == run.since { paxos.quieting[token] = nil }
+            completion(result)
+        }
     }
 
-    /// Returns whether nothing has been decided in a shared partition since its read.
-    func isUnchanged() async throws -> Bool {
-        guard let read = round.take() else { return false }
+    /// Reports whether nothing has been decided in a shared partition since its read.
+    func checkUnchanged(_ completion: @escaping Completion<Bool>) {
+        guard let read = round.take() else { return completion(.success(false)) }
         if !read.ballot.isNone { paxos.release(read.ballot, run) }
         run.isHolding = false
         paxos.view.messages.renewClock()
-        guard let current = try await readShared(emptyRead, isLast: true) else { return false }
-        return current.latestCommit?.origin == read.latestCommit?.origin
-            && versionAtRead?.replicas == run.plan.set.fingerprint
-    }
-
-    private func isClear(_ promised: PrepareRound) async throws -> Bool {
-        guard let value = promised.unfinished else { return try await !paxos.settleLastDecision(promised, run) }
-        if let record = value.transaction {
-            try await paxos.resolve(record, of: value, run)
-        } else if case let reproposal = value.proposed(with: promised.ballot),
-            try await paxos.propose(reproposal, promised, run).isChosen
-        {
-            await paxos.commitInBackground(reproposal, run)
+        readShared(emptyRead, isLast: true) { [self, origin = read.latestCommit?.origin] result in
+            completion(
+                result.map { (current: PrepareRound?) in
+                    current != nil && current?.latestCommit?.origin == origin
+                        && versionAtRead?.replicas == run.plan.set.fingerprint
+                })
         }
-        return false
     }
 
     func readMore(_ reads: [PartitionRead]) async throws -> [[MergedPage]] {
         isReadOnce = false
-        guard let promised = round, let pages = try await read(reads, first: nil, promised) else {
+        guard let promised = round, let pages = try await read(reads.map(PartitionPages.init), promised) else {
             throw TransactionAttempt.Overtaken()
         }
         return pages
     }
 
-    private func read(_ reads: [PartitionRead], first: PrepareRound?, _ promised: PrepareRound) async throws
-        -> [[MergedPage]]?
-    {
+    private func read(_ reads: [PartitionPages], _ promised: PrepareRound) async throws -> [[MergedPage]]? {
         var all: [[MergedPage]] = []
         for read in reads {
-            guard let pages = try await paxos.pages(of: read, first: all.isEmpty ? first : nil, promised, run) else {
-                return nil
-            }
+            guard let pages = try await paxos.pages(continuing: read, promised, run) else { return nil }
             all.append(pages)
         }
         return all
     }
 
-    /// Returns whether the ballot is still the greatest, so that nothing has been decided since the read.
-    func validate() async throws -> Bool {
-        guard let promised = round.take() else { return false }
-        let emptyProposal: PaxosProposal = PaxosProposal(
-            ballot: promised.ballot, ancestors: promised.lineage, mutation: [])
-        return try await paxos.propose(emptyProposal, promised, run).isChosen
+    /// Reports whether the ballot is still the greatest, so that nothing has been decided since the read.
+    func validate(_ completion: @escaping Completion<Bool>) {
+        guard let promised = round.take() else { return completion(.success(false)) }
+        let empty: PaxosProposal = PaxosProposal(ballot: promised.ballot, ancestors: promised.lineage, mutation: [])
+        run.pursue(.propose(empty)) { completion($0.map { $0 == .done }) }
     }
 
-    func propose(_ effect: PartitionEffect, _ record: TransactionRecord) async -> Vote {
-        guard let promised = round.take() else { return .refused(nil) }
+    func propose(_ effect: PartitionEffect, _ record: TransactionRecord, _ completion: @escaping Completion<Vote>) {
+        guard let promised = round.take() else { return completion(.success(.refused(nil))) }
         var proposal: PaxosProposal
         do {
             proposal = PaxosProposal(
@@ -229,16 +258,17 @@ final class TransactionPart: @unchecked Sendable {
                 transaction: record, outcome: effect.outcome)
             proposal.repeatable = partition.repeatable?.record
             try checkSize(of: proposal)
-        } catch { return .refused(error) }
+        } catch { return completion(.success(.refused(error))) }
         intent = proposal
-        do {
-            let responses: ProposeRound = try await paxos.propose(proposal, promised, run)
-            return responses.isChosen ? .chosen : responses.mayBeAccepted ? .unknown : .refused(nil)
-        } catch let failure as CoordinationFailure {
-            // These are thrown before anything is sent.
-            return .refused(failure)
-        } catch {
-            return .unknown
+        run.pursue(.propose(proposal)) { result in
+            let vote: Vote =
+                switch result {
+                case .success(.overtaken(let mayBeAccepted)): mayBeAccepted ? .unknown : .refused(nil)
+                case .success: .chosen
+                // A `CoordinationFailure` is thrown before anything is sent.
+                case .failure(let error): error is CoordinationFailure ? .refused(error) : .unknown
+                }
+            completion(.success(vote))
         }
     }
 
@@ -257,7 +287,7 @@ final class TransactionPart: @unchecked Sendable {
     }
 
     private func checkSize(of proposal: PaxosProposal) throws(StorageError) {
-        let byteCount: Int = proposal.encoded.count + partition.key.count + TransactionPart.overheadByteCount
+        let byteCount: Int = proposal.encodedByteCount + partition.key.count + TransactionPart.overheadByteCount
         let limit: Int = paxos.replica.shard.admission.byteLimit
         guard byteCount <= limit else { throw .tooLarge(byteCount: byteCount, limit: limit) }
     }
@@ -272,8 +302,9 @@ final class TransactionPart: @unchecked Sendable {
     }
 
     /// Call only after the transaction has committed.
-    func commit() async throws {
-        if let intent { try await paxos.commit(intent, run) }
+    func commit(_ completion: @escaping Completion<Void>) {
+        guard let intent else { return completion(.success(())) }
+        run.pursue(.commit(intent)) { completion($0.map { _ in }) }
     }
 
     /// Call only after all parts have been committed.

@@ -32,6 +32,8 @@ package struct TransactionRecord: Hashable, Sendable {
     //     transaction := schema epoch u64 · datacenter (u32 length · UTF-8; length 0xFFFFFFFF for none)
     //                    · u16 count · (table UUID · incarnation u64 · key (u16 length · bytes) · origin (16)) *
 
+    var encodedByteCount: Int { participants.reduce(14 + (datacenter?.utf8.count ?? 0)) { $0 + 42 + $1.key.count } }
+
     func write(to writer: inout ByteWriter) {
         writer.write(schemaEpoch)
         writer.write(datacenter.map { UInt32(truncatingIfNeeded: $0.utf8.count) } ?? UInt32.max)

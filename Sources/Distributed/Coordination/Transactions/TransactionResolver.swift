@@ -46,10 +46,8 @@ final class TransactionResolver: Sendable {
     /// Runs `body` for all elements concurrently, each on the loop of its token. It waits for all, even if one throws.
     ///
     /// One element of the caller's loop runs in the caller's task.
-    ///
-    /// - Parameter waits: false if `body` never suspends. All elements of the caller's loop then run in its task.
     func map<Element: Sendable, Value: Sendable>(
-        _ elements: [Element], by token: (Element) -> Token, waits: Bool = true,
+        _ elements: [Element], by token: (Element) -> Token,
         _ body: @escaping @Sendable (Element, PaxosCoordinator) async throws -> Value
     ) async throws -> [Value] {
         var mayRunHere: Bool = true
@@ -58,7 +56,7 @@ final class TransactionResolver: Sendable {
             guard mayRunHere, paxos.loop.isCurrent else {
                 return LoopWork("part of a transaction", on: paxos.loop, of: host) { try await body(element, paxos) }
             }
-            mayRunHere = !waits
+            mayRunHere = false
             return nil
         }
         var (values, failure): ([Value?], (any Error)?) = (Array(repeating: nil, count: elements.count), nil)
@@ -73,6 +71,23 @@ final class TransactionResolver: Sendable {
         }
         if let failure { throw failure }
         return values.compactMap(\.self)
+    }
+
+    /// Like `map`, for work that reports to a completion. It starts no task.
+    func gather<Element: Sendable, Value: Sendable>(
+        _ elements: [Element], by token: (Element) -> Token,
+        _ start: @escaping @Sendable (Element, PaxosCoordinator, @escaping TransactionPart.Completion<Value>) -> Void
+    ) async throws -> [Value] {
+        if elements.isEmpty { return [] }
+        let results: [Result<Value, any Error>?] = await withUnsafeContinuation { waiter in
+            let gathering: Gathering<Value> = Gathering(count: elements.count, waiter)
+            for (index, element) in elements.enumerated() {
+                let paxos: PaxosCoordinator = shard(of: token(element))
+                let job: @Sendable () -> Void = { start(element, paxos) { gathering.add($0, at: index) } }
+                if paxos.loop.isCurrent { job() } else { paxos.loop.execute(job) }
+            }
+        }
+        return try results.compactMap { try $0?.get() }
     }
 
     /// Returns what was found in each participant, once no intent of the transaction is still pending.
@@ -149,9 +164,9 @@ final class TransactionResolver: Sendable {
         invariant(
             areAllChosen || all.contains { $0.finding == .recorded } || !all.contains(where: \.finding.isChosen),
             "an intent is committed only if all were chosen")
-        try await each(all) { inspection, paxos in
+        try await each(all) { inspection, _ in
             guard case .chosen(let intent) = inspection.finding, let run = inspection.run else { return }
-            try await paxos.commit(intent, run)
+            try await run.pursue(.commit(intent))
             inspection.finding = .recorded
         }
     }
@@ -185,5 +200,28 @@ final class TransactionResolver: Sendable {
             timeouts: timeouts, trace: trace)
         request.datacenter = record.datacenter
         return request
+    }
+}
+
+/// Collects results from several loops, and resumes a task with the last.
+private final class Gathering<Value: Sendable>: Sendable {
+    typealias Results = [Result<Value, any Error>?]
+
+    private let state: Mutex<(results: Results, missingCount: Int)>
+    private let waiter: UnsafeContinuation<Results, Never>
+
+    init(count: Int, _ waiter: UnsafeContinuation<Results, Never>) {
+        state = Mutex((Array(repeating: nil, count: count), count))
+        self.waiter = waiter
+    }
+
+    func add(_ result: Result<Value, any Error>, at index: Int) {
+        let all: Results? = state.withLock { state in
+            invariant(state.results[index] == nil, "each part reports once")
+            state.results[index] = result
+            state.missingCount -= 1
+            return state.missingCount == 0 ? state.results : nil
+        }
+        if let all { waiter.resume(returning: all) }
     }
 }

@@ -27,7 +27,7 @@ struct ConditionDecision {
     }
 
     /// Returns one row with only the `[applied]` column.
-    private static func appliedRow(_ isApplied: Bool, _ table: CompiledTable) -> QueryRows {
+    static func appliedRow(_ isApplied: Bool, _ table: CompiledTable) -> QueryRows {
         var row = ByteWriter(capacity: 16)
         row.write(Int32(1))
         row.write(UInt8(isApplied ? 1 : 0))

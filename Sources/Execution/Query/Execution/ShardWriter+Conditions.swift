@@ -115,10 +115,9 @@ extension ShardWriter {
                 let mutation: [UInt8] = try work.written(
                     at: time, tie: work.listTie(of: request.repeatable) ?? ballot.tie, host.entropy, isDecided: true
                 ).encoded(after: found)
-                try checkSize(mutation, work.key)
-                guard mutation.isEmpty || replica.isCurrent(mutation, schemaEpoch: options.schemaEpoch) else {
-                    throw coordination.view.rejectionError(.staleSchema, work.table, .compareAndSet, options.serial)
-                }
+                try checkProposal(
+                    mutation, keyByteCount: work.key.count, work.table, options.serial, schemaEpoch: options.schemaEpoch
+                )
                 attempts.written = mutation
                 if !mutation.isEmpty, let stamper = stamper(of: work) {
                     let change: PendingChange = try stamper.begin(mutation.span.bytes)
@@ -127,7 +126,9 @@ extension ShardWriter {
                 }
                 return PaxosChoice(mutation: attempts.written, result: decision.rows)
             }
-            if !attempts.written.isEmpty { try await confirmSchema(of: attempts.written, options) }
+            if !attempts.written.isEmpty {
+                try await confirmSchema(of: attempts.written, options.serial, schemaEpoch: options.schemaEpoch)
+            }
             return rows
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
     }
@@ -152,25 +153,32 @@ extension ShardWriter {
 
     /// Withholds the acknowledgment if the replicas' responses show that this node's schema is out of date, and the
     /// transaction wrote to a dropped table or column.
-    func confirmSchema(of mutation: [UInt8], _ options: PaxosOptions) async throws(CoordinationFailure) {
+    func confirmSchema(of mutation: [UInt8], _ serial: Consistency, schemaEpoch: UInt64)
+        async throws(CoordinationFailure)
+    {
         let mayBeStale: Bool = replica.mayBeStale(at: host.time.monotonicNanoseconds)
         let staleness: StaleMetadata? = mayBeStale ? await group.coordination.lag.catchUp(on: loop) : nil
         guard staleness?.affects(UUID(mutation.span.bytes)) != true,
-            replica.isCurrent(mutation, schemaEpoch: options.schemaEpoch)
+            replica.isCurrent(mutation, schemaEpoch: schemaEpoch)
         else {
-            throw .outcomeUnknown(options.serial, received: 0, required: 1)
+            throw .outcomeUnknown(serial, received: 0, required: 1)
         }
     }
 
     /// A generous bound on what a stored proposal adds to its mutation: ballots, ancestors and key fields.
     private static let proposalOverheadByteCount = 1_024
 
-    /// Rejects a mutation that would not fit in the commit log as a proposal.
-    private func checkSize(_ mutation: [UInt8], _ key: [UInt8]) throws {
+    /// Rejects a mutation that would not fit in the commit log as a proposal, or that names a dropped table or column.
+    func checkProposal(
+        _ mutation: [UInt8], keyByteCount: Int, _ table: CompiledTable, _ serial: Consistency, schemaEpoch: UInt64
+    ) throws {
         if mutation.isEmpty { return }
-        let byteCount: Int = mutation.count + key.count + ShardWriter.proposalOverheadByteCount
+        let byteCount: Int = mutation.count + keyByteCount + ShardWriter.proposalOverheadByteCount
         let limit: Int = store.log.mutationLimit
         guard byteCount <= limit else { throw StorageError.tooLarge(byteCount: byteCount, limit: limit) }
+        guard replica.isCurrent(mutation, schemaEpoch: schemaEpoch) else {
+            throw coordination.view.rejectionError(.staleSchema, table, .compareAndSet, serial)
+        }
     }
 }
 

@@ -11,6 +11,8 @@ import Storage
 public final class FastStatement {
     public let prepared: PreparedStatement
     public let isRead: Bool
+    /// A write with a condition needs `HotPath.writeConditionally`.
+    package let isConditional: Bool
     /// The index of its table in the request statistics.
     public let slot: Int
     /// Distinguishes it from the other statements of its table (`ShardExecutor.shape`).
@@ -83,7 +85,7 @@ public final class FastStatement {
             let placed = try? executor.placements.entry(of: table)
         else { return nil }
         (self.prepared, self.table, self.store, self.read, self.write) = (prepared, table, store, read, write)
-        self.isRead = read != nil
+        (self.isRead, self.isConditional) = (read != nil, write?.condition != nil)
         self.slot = executor.requests.slot(of: table.definition.id)
         self.number = executor.number(of: prepared, slot: slot)
         self.ring = executor.coordination.view.plans(for: placed.placement, table.replicas)
@@ -219,6 +221,7 @@ extension ShardExecutor {
 }
 
 extension FastStatement {
+    package var kind: RequestKind { isRead ? .read : isConditional ? .conditionalWrite : .write }
     package var hasLimit: Bool { read?.limit != nil }
 
     /// The error for a request whose deadline has passed while it waited for this node.

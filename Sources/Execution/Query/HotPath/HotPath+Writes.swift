@@ -16,7 +16,7 @@ extension HotPath {
     public func write(
         _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver
     ) throws -> FastOutcome {
-        guard request.isSupported, !statement.isRead else { return .notFast }
+        guard request.isSupported, !statement.isRead, !statement.isConditional else { return .notFast }
         let level: Consistency = request.parameters.consistency
         let buffers: FastBuffers = self.buffers
         try buffers.locate(request, statement)
@@ -49,7 +49,7 @@ extension HotPath {
     }
 
     @inline(__always)
-    private func encodeMutation(_ statement: FastStatement, _ token: Token, _ times: WriteTimes) throws(CQLError)
+    func encodeMutation(_ statement: FastStatement, _ token: Token, _ times: WriteTimes) throws(CQLError)
         -> Bool
     {
         statement.copiesOneRow
@@ -102,7 +102,7 @@ extension HotPath {
 
     /// Returns nil if the write needs the general path.
     @inline(never)
-    private func times(_ statement: FastStatement, _ token: Token, _ requestTimestamp: Int64) throws(CQLError)
+    func times(_ statement: FastStatement, _ token: Token, _ requestTimestamp: Int64) throws(CQLError)
         -> WriteTimes?
     {
         var timestamp: Int64 = requestTimestamp

@@ -30,6 +30,8 @@ public final class HotPath: @unchecked Sendable {
     var batchSplits = PageForecast()
     /// The number of writes that continue as tasks.
     package internal(set) var writeTaskCount: Int = 0
+    /// The number of conditional writes that are being decided.
+    var conditionalCount: Int = 0
     /// The cost, in cursor steps, of the current group of requests.
     @usableFromInline var turnStepCount: Int = 0
     /// The configured timeouts.

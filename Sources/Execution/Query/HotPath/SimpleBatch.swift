@@ -49,7 +49,7 @@ package struct SimpleBatch: Sendable {
         while let entry = cursor.next(in: bytes) {
             guard entry.isPrepared, let id = StatementID(bytes.bytes(of: entry.queryOrID)) else { return nil }
             if last?.id != id {
-                guard let next = executor.fastStatement(id), !next.isRead, !next.isCounter,
+                guard let next = executor.fastStatement(id), next.kind == .write, !next.isCounter,
                     login?.permits(next.prepared) ?? true
                 else {
                     return nil

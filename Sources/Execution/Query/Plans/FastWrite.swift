@@ -20,7 +20,7 @@ struct FastCell {
     let source: Int32
 }
 
-/// The steps of a modification that needs no read. Each shard has its own.
+/// The steps of a modification whose mutation needs no read. Each shard has its own.
 final class FastWrite {
     let plan: ModificationPlan
     let keys: FastKeys
@@ -40,9 +40,21 @@ final class FastWrite {
     let writesMarker: Bool
     let timestamp: FastSource?
     let timeToLive: FastSource?
+    let condition: FastCondition?
 
-    static func supports(_ plan: ModificationPlan) -> Bool {
-        !plan.needsRead && plan.warning == nil && TableFeatures(of: plan.table).isSubset(of: .hotWrites)
+    static func supports(_ plan: ModificationPlan, markerCount: Int) -> Bool {
+        guard plan.warning == nil, TableFeatures(of: plan.table).isSubset(of: .hotWrites) else { return false }
+        guard plan.condition.isPresent else { return !plan.needsRead }
+        return !plan.table.hasMasks && !plan.condition.isVolatile && !plan.regularChanges.contains(where: \.needsRead)
+            && FastWrite(plan, markerCount: markerCount)?.isIndependentOfCommit == true
+    }
+
+    /// Whether it writes one row, and needs nothing from its commit but a timestamp. Clock functions and the positions of
+    /// list elements need more.
+    private var isIndependentOfCommit: Bool {
+        isOneRow && !keys.hasLists && !evaluatesValues && !computed.isVolatile && !plan.isCounter
+            && !columns.contains { $0.isMultiCell && $0.type.kind == .list }
+            && !computed.expressions.contains { if case .documentField = $0 { true } else { false } }
     }
 
     init?(_ plan: ModificationPlan, markerCount: Int) {
@@ -53,6 +65,7 @@ final class FastWrite {
         self.timestamp = plan.timestamp.map { values.source(of: $0) }
         self.timeToLive = plan.timeToLive.map { values.source(of: $0) }
         self.computed = values
+        self.condition = plan.condition.isPresent ? FastCondition(plan) : nil
         var (rest, copied): (ArraySlice<ColumnChange>, Set<Int>) = (plan.regularChanges[...], [])
         while let column = rest.first?.column {
             let changes: [ColumnChange] = Array(rest.prefix { $0.column === column })
@@ -85,8 +98,9 @@ final class FastWrite {
 
     /// Whether binding literals to its markers gives the same result as parsing them in place.
     var acceptsLiterals: Bool {
-        !(plan.restrictions.keyExpressions + computed.expressions + evaluatedExpressions).contains(
-            where: \.hasNestedMarkers)
+        condition == nil
+            && !(plan.restrictions.keyExpressions + computed.expressions + evaluatedExpressions).contains(
+                where: \.hasNestedMarkers)
     }
 
     private var evaluatedExpressions: [Expression] { (statics + evaluated.joined()).flatMap(\.action.expressions) }

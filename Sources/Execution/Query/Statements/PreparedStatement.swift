@@ -94,8 +94,9 @@ public final class PreparedStatement: Sendable {
         case .modification(let modification):
             result = .empty
             self.table = modification.table
-            if isPlain, FastWrite.supports(modification) {
-                permissions = modification.table.views.isBase ? [.modify, .select] : .modify
+            if isPlain, FastWrite.supports(modification, markerCount: markers.columns.count) {
+                permissions =
+                    modification.table.views.isBase || modification.condition.isPresent ? [.modify, .select] : .modify
             }
         case .changes(let changes):
             result = changes.metadata

@@ -16,11 +16,13 @@ struct CommitTime {
 
     /// - Parameter nowSeconds: the time that the client has set for the request, if any.
     init(_ clock: DataClock, _ entropy: any Entropy, nowSeconds: Int64?) {
-        (self.clock, timestamp) = (clock, clock.replacement ?? clock.next())
+        (self.clock, timestamp) = (clock, CommitTime.timestamp(clock))
         nowMicroseconds = nowSeconds.map { $0 &* 1_000_000 } ?? timestamp
         timeUUIDs = TimeUUIDSource(from: timestamp, tie: entropy.next() | TimeUUIDSource.multicastBit, entropy: entropy)
         id = timeUUIDs.next()
     }
+
+    static func timestamp(_ clock: DataClock) -> Int64 { clock.replacement ?? clock.next() }
 
     func applied(to bindings: Bindings) -> Bindings {
         var timed: Bindings = bindings

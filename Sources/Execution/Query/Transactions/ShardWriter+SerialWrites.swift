@@ -86,7 +86,9 @@ extension ShardWriter {
             try TransactionRun.check(writtenByteCount: mutations.reduce(0) { $0 + $1.count })
             return (try identified(mutations, as: commitTime.id).map { PartitionEffect(mutation: $0) }, mutations)
         }
-        for mutation in mutations where !mutation.isEmpty { try await confirmSchema(of: mutation, options) }
+        for mutation in mutations where !mutation.isEmpty {
+            try await confirmSchema(of: mutation, options.serial, schemaEpoch: options.schemaEpoch)
+        }
     }
 
     /// Identifies a request on every coordinator, by its driver's timestamp, its statements and their values.

@@ -220,7 +220,7 @@ final class TransactionRun: @unchecked Sendable {
                 return (effects, evaluation)
             }
             for mutation in last.mutations where !mutation.isEmpty {
-                try await executor.writer.confirmSchema(of: mutation, options)
+                try await executor.writer.confirmSchema(of: mutation, options.serial, schemaEpoch: options.schemaEpoch)
             }
             return QueryResult(last.rows.map(QueryResult.Kind.rows) ?? .void, warnings: last.warnings)
         } catch let failure as CoordinationFailure {

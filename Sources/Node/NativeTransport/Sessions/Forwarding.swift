@@ -10,9 +10,11 @@ import Storage
 /// for a block or for admission. Requests from one socket read go to a shard as a batch, and those that finish together return as one.
 ///
 /// `Sendable` is unchecked because only one loop uses it at a time: each hop between loops transfers ownership.
-final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendable {
+final class ForwardedRequest: DurabilityWaiter, ConditionalObserver, @unchecked Sendable {
     enum End {
         case replied
+        /// The result of a conditional write.
+        case decided(QueryRows)
         /// The request must take the general path.
         case needsGeneralPath
         case failed(CQLError)
@@ -79,7 +81,9 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
                 outcome =
                     fast.isRead
                     ? try executor.hotPath.read(fast, request, observer: self, into: &reply)
-                    : try executor.hotPath.write(fast, request, observer: self)
+                    : fast.isConditional
+                        ? try executor.hotPath.writeConditionally(fast, request, observer: self)
+                        : try executor.hotPath.write(fast, request, observer: self)
                 if case .blocked = outcome { return loadBlock(of: fast, batch) }
             } else if let write {
                 outcome = try executor.splitter.write(part: partIndex, of: write, request, observer: self, tag: 0)
@@ -140,6 +144,14 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
     func coordinatedWriteEnded(_: UInt64, _ failure: (any Error)?) {
         guard let failure else { return finish(.replied) }
         finish(.failed(batch?.executor.clientError(failure) ?? StorageFailure.cqlError(failure)))
+    }
+
+    func conditionalWriteEnded(_: UInt64, _ outcome: ConditionalOutcome) {
+        switch outcome {
+        case .decided(let rows): finish(.decided(rows))
+        case .failed(let failure): coordinatedWriteEnded(0, failure)
+        case .needsGeneralPath: finish(.needsGeneralPath)
+        }
     }
 
     func rowReadEnded(_ read: RowRead, _ end: RowReadOutcome) {
@@ -235,7 +247,7 @@ extension Session {
     private func copy(_ statement: FastStatement, _ request: FastRequest) -> ForwardedRequest {
         let forwarded: ForwardedRequest = sessions.spareRequests.popLast() ?? ForwardedRequest()
         forwarded.setStatement(statement)
-        forwarded.kind = statement.isRead ? .read : .write
+        forwarded.kind = statement.kind
         forwarded.body.write(request.body)
         forwarded.request = request
         forwarded.request.body = forwarded.body.unsafeBytes
@@ -296,7 +308,10 @@ extension Session {
             frames.end(in: &output)
             recordResponse(forwarded.kind, tag)
         case .failed(let failure) where forwarded.kind == .read: fail(read: tag, failure, forwarded.body.unsafeBytes)
-        case .failed(let failure): fail(pending: tag, failure, .write)
+        case .failed(let failure): fail(pending: tag, failure, forwarded.kind)
+        case .decided(let rows):
+            answer(tag, withOutcome: rows)
+            forwarded.end = .replied
         case .needsGeneralPath: runOnGeneralPath(tag, forwarded.body.unsafeBytes)
         }
     }

@@ -4,13 +4,13 @@ import DataModel
 import Environment
 import NodeCore
 import Primitives
-import Query
+package import Query
 import Storage
 
 /// The hot path: simple statements run directly from the read buffer into the output buffer.
 ///
 /// Hot: most requests take this path.
-extension Session: DurabilityWaiter, FastObserver {
+extension Session: DurabilityWaiter, ConditionalObserver {
     /// Prefetches memory for the next requests. Returns the offset in `bytes` up to which it has looked ahead.
     @inline(never)
     func prefetchRequests(after used: Int, in bytes: UnsafeRawBufferPointer) -> Int {
@@ -115,6 +115,7 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Applies the client's masks and timeout, and computes the statement's values.
     @inline(never)
     private func prepareAndPerform(_ requested: FastStatement, _ sent: FastRequest) -> Bool {
+        if requested.isConditional, executor.hasGuardrails || sessions.auditsRequests { return false }
         var (statement, request, limit): (FastStatement, FastRequest, UInt64) = (requested, sent, .max)
         if let login = loginState.login {
             if requested.hasMasks {
@@ -126,6 +127,7 @@ extension Session: DurabilityWaiter, FastObserver {
         guard let timeout = hotPath.timeoutNanoseconds(of: statement, sent, or: limit),
             !statement.computesValues || hotPath.bind(&request, statement)
         else { return false }
+        if timeout != .max, statement.isConditional { return false }
         if timeout != .max { request.deadlineNanoseconds = clockNanoseconds + timeout }
         guard request.hasDeadline || sessions.auditsRequests else {
             return admitAndPerform(statement, request, sent.body, isWatched: false)
@@ -165,10 +167,13 @@ extension Session: DurabilityWaiter, FastObserver {
         do {
             outcome =
                 statement.isRead
-                ? try read(statement, request) : try hotPath.write(statement, request, observer: self)
+                ? try read(statement, request)
+                : statement.isConditional
+                    ? try hotPath.writeConditionally(statement, request, observer: self)
+                    : try hotPath.write(statement, request, observer: self)
         } catch {
             inFlight.end()
-            return refuse(tag, StorageFailure.cqlError(error), statement.isRead ? .read : .write)
+            return refuse(tag, StorageFailure.cqlError(error), statement.kind)
         }
         switch outcome {
         case .pending:
@@ -261,6 +266,29 @@ extension Session: DurabilityWaiter, FastObserver {
         guard awaits(tag) else { return }
         replyVoid(tag.stream)
         recordResponse(.write, tag)
+        scheduleFlush()
+    }
+
+    package func conditionalWriteEnded(_ tag: UInt64, _ outcome: ConditionalOutcome) {
+        executor.loop.mustBeCurrent()
+        inFlight.end()
+        let tag: RequestTag = RequestTag(bits: tag)
+        switch outcome {
+        case .decided(let rows): answer(tag, withOutcome: rows)
+        case .failed(let error): fail(pending: tag, executor.clientError(error), .conditionalWrite)
+        case .needsGeneralPath(let body): runOnGeneralPath(tag, body)
+        }
+    }
+
+    /// Responds to a conditional write. Its result columns vary, so they are always sent.
+    func answer(_ tag: RequestTag, withOutcome rows: QueryRows) {
+        guard awaits(tag) else { return }
+        beginResult(tag.stream)
+        Reply(body: .rows(rows, isSkipped: false, isChanged: false)).writeHead(to: &output, version: version)
+        output.write(rows.unsafeBytes)
+        extendLifetime(rows)
+        frames.end(in: &output)
+        recordResponse(.conditionalWrite, tag)
         scheduleFlush()
     }
 

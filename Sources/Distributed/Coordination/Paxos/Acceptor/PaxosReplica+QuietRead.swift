@@ -3,23 +3,7 @@ import DataModel
 import Environment
 import Storage
 
-/// Serial reads without a ballot (docs/decisions/transactions.md). They take one round trip, write nothing, and disturb
-/// no other request.
-extension PaxosCoordinator {
-    /// Whether to try a read without a ballot. A pending replica lacks the state, and a sole replica needs no messages.
-    func mayReadQuietly(_ run: PaxosRun) -> Bool {
-        run.isRead && view.messages.formats >= .quietReads && run.plan.set.isSettled && !run.plan.isLocalOnly
-    }
-
-    /// Returns nil if the read needs a ballot.
-    func readQuietly(_ run: PaxosRun) async throws -> MergedPage? {
-        let round: PrepareRound = await prepareRound(.none, run.request.read, try participants(run), run)
-        run.highest = max(run.highest, round.highest)
-        run.received = run.rule.received(round.promised)
-        return round.unanimousPage.map { MergedPage(pages: [$0], covered: $0.covered) }
-    }
-}
-
+/// Serial reads without a ballot (docs/decisions/transactions.md).
 extension PaxosReplica {
     /// Answers a prepare without a ballot. The response has no page yet.
     func readQuietly(_ request: PaxosPrepare, _ state: PaxosState, _ token: Token, now: UInt64) -> (

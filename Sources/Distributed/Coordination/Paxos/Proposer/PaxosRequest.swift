@@ -17,13 +17,14 @@ package struct PaxosTimeouts: Sendable, Hashable {
 
     /// Returns the monotonic time at which `contention` expires if it starts now.
     func contentionDeadline(_ time: any TimeSource) -> UInt64 {
-        time.monotonicNanoseconds &+ UInt64(max(0, min(1e15, contention / .nanoseconds(1))))
+        time.monotonicNanoseconds &+ min(1_000_000_000_000_000, contention.clampedNanoseconds)
     }
 }
 
 /// A lightweight transaction or serial read on one partition.
 package struct PaxosRequest {
     package let key: [UInt8]
+    package let token: Token
     package let plan: ReplicaPlan
     /// SERIAL or LOCAL_SERIAL, which selects the replicas that form the Paxos quorum.
     package let serial: Consistency
@@ -49,6 +50,7 @@ package struct PaxosRequest {
         isOnePage: Bool = false, timeouts: PaxosTimeouts, trace: RequestTrace? = nil
     ) {
         self.key = key
+        self.token = Token(ofKey: key.span.bytes)
         self.plan = plan
         self.serial = serial
         self.commit = commit
@@ -61,7 +63,13 @@ package struct PaxosRequest {
     func limited(_ page: PageRequest) -> PageRequest { memory?.limited(page) ?? page }
 
     package var table: UUID { read.table }
-    package var token: Token { Token(ofKey: key.span.bytes) }
+
+    func canShareRound(with other: PaxosRequest) -> Bool {
+        table == other.table && serial == other.serial && commit == other.commit && timeouts == other.timeouts
+            && usesCommitTime == other.usesCommitTime && isOnePage == other.isOnePage
+            && read.rowLimit == other.read.rowLimit
+            && read.command == other.read.command
+    }
 
     /// Returns the quorum rule for promises and acceptances.
     func serialRule(_ plan: ReplicaPlan, local: NodeID) -> ConsistencyRequirement {
@@ -90,17 +98,5 @@ package struct PaxosRequest {
         let groups: [ConsistencyRequirement.Group] =
             [quorum.first] + quorum.others + [requirement.first] + requirement.others
         return (commit, ConsistencyRequirement(groups, needed: max(quorum.needed, requirement.needed)))
-    }
-}
-
-/// The write and the result that the caller derives from the rows read.
-package struct PaxosChoice<Result> {
-    /// Nil when the condition does not hold, or there is nothing to write.
-    package let mutation: [UInt8]?
-    package let result: Result
-
-    package init(mutation: [UInt8]?, result: Result) {
-        self.mutation = mutation
-        self.result = result
     }
 }

@@ -14,7 +14,12 @@ import Primitives
 /// decision from the next ballot.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
-final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecked Sendable {
+final class PaxosCommit: ReplyReceiver, @unchecked Sendable {
+    /// Whether it has met its level or failed. It may still store hints afterwards.
+    private(set) var isEnded: Bool = false
+    private(set) var failure: CoordinationFailure?
+    /// Called when it ends.
+    var completion: (() -> Void)?
     private let message: PaxosCommitMessage
     private let plan: ReplicaPlan
     private let level: Consistency
@@ -60,8 +65,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     }
 
     func start(
-        alive: UInt64, _ view: ClusterView, _ replica: PaxosReplica, _ host: Host, _ loop: any Loop,
-        timeoutMilliseconds: UInt32
+        alive: UInt64, _ view: ClusterView, _ replica: PaxosReplica, _ token: Token, timeoutMilliseconds: UInt32
     ) {
         (messages, self.timeoutMilliseconds) = (view.messages, timeoutMilliseconds)
         view.messages.renewClock()
@@ -76,19 +80,31 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         if let changes = replica.shard.changes, changes.log(of: message.table) != nil {
             change = changes.stamper.resume(mutation)
         }
-        timer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) { [self] in deadlinePassed() }
+        timer = replica.loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) { [self] in deadlinePassed() }
         let relayed: UInt64 = relay(alive: alive, view)
-        for position in Positions(plan.allPositions & ~relayed) {
-            let node: NodeID = plan.set.node(at: position)
-            if position == plan.localPosition {
-                commitLocally(position, replica, host, loop)
-            } else if alive & 1 << UInt64(position) == 0 {
-                hint(node)
+        for position in Positions(plan.allPositions & ~relayed & ~plan.localBit) {
+            if alive & 1 << UInt64(position) == 0 {
+                hint(plan.set.node(at: position))
                 settle(quorum.replicaFailed(position))
             } else {
                 send(to: position, view.messages)
             }
         }
+        if plan.localPosition < 0 { return }
+        CommitStep(message, token, plannedAt: plan.placement, on: replica).start { [self] in recordLocalCommit($0) }
+    }
+
+    var decision: PaxosProposal { message.decision }
+
+    func wait() async -> CoordinationFailure? {
+        if !isEnded { await withUnsafeContinuation { continuation in completion = { continuation.resume() } } }
+        return failure
+    }
+
+    private func finish(_ failure: CoordinationFailure?) {
+        if isEnded { return }
+        (isEnded, self.failure) = (true, failure)
+        completion.take()?()
     }
 
     /// Sends the commit once to each remote datacenter that the consistency level does not wait for.
@@ -152,21 +168,17 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         link.end()
     }
 
-    private func commitLocally(_ position: Int, _ replica: PaxosReplica, _ host: Host, _ loop: any Loop) {
-        host.background.run("commit to itself", on: loop) { [self] in
-            do {
-                try await replica.commit(message, plannedAt: plan.placement)
-                trace?.addCommit(message)
-                settle(quorum.replicaConfirmed(position))
-            } catch {
-                if error as? ReplicaError == .otherPlacement { isStale = true }
-                recordFailure(position, local, ReplicaError.reason(error))
-            }
+    private func recordLocalCommit(_ step: AcceptorStep) {
+        if let error = step.failure {
+            if error as? ReplicaError == .otherPlacement { isStale = true }
+            return recordFailure(plan.localPosition, local, ReplicaError.reason(error))
         }
+        trace?.addCommit(message)
+        settle(quorum.replicaConfirmed(plan.localPosition))
     }
 
     func waitingOperation(_ tag: UInt64) -> WaitingOperation? {
-        end == nil && quorum.rule.received(1 << (tag & 63)) > 0 ? .write : nil
+        !isEnded && quorum.rule.received(1 << (tag & 63)) > 0 ? .write : nil
     }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {

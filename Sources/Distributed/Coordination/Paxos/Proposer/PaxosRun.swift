@@ -1,10 +1,12 @@
 import Cluster
+import DataModel
 import Environment
 
-/// The proposer's state for one request, across all of its Paxos rounds.
+/// One request's work in one partition, across all of its Paxos rounds. It performs the actions of its `Proposer`.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 final class PaxosRun: @unchecked Sendable {
+    let paxos: PaxosCoordinator
     let request: PaxosRequest
     let isRead: Bool
     /// The replicas and their quorum rule. Both are replaced when the placement changes.
@@ -15,7 +17,7 @@ final class PaxosRun: @unchecked Sendable {
     private(set) var deadlineNanoseconds: UInt64
     /// The highest ballot seen so far.
     var highest: Ballot = .none
-    var backoff = ContentionBackoff()
+    private var backoff = ContentionBackoff()
     var roundTime: RoundTime = .short
     /// The last ballot, if it was sent with a long round time and has not been released.
     var lastingBallot: Ballot?
@@ -27,16 +29,12 @@ final class PaxosRun: @unchecked Sendable {
     /// Whether the request spent half its time in local queues, or yielded to an older one at a replica. Only then does
     /// a retry inherit its age: a request that fails despite having priority must not keep that priority.
     var hasYielded: Bool = false
-    /// The proposals of this request whose outcome is not known.
-    var attempts: [PaxosProposal] = []
     /// The number of successful responses to the last message.
     var received = 0
     /// `PaxosPropose.truncation` for the current ballot.
     var truncation: Int64?
     /// When the last value was proposed, on the monotonic clock.
     var proposedNanoseconds: UInt64?
-    /// The origin of the last decision whose transaction this request has settled.
-    var settledOrigin: Ballot = .none
     /// Whether an acceptor of its intent records the table for a backup.
     var isBackedUp: Bool = false
     /// `PaxosPrepare.isHolding` for its next reads.
@@ -44,8 +42,19 @@ final class PaxosRun: @unchecked Sendable {
     /// The pages completed by the current catch-up copy, and the most that any copy has completed.
     var copiedPageCount: Int = 0
     private var furthestPageCount: Int = 0
-    private let locks: PartitionLocks
     private(set) var holdsLock = false
+
+    var proposer: Proposer
+    /// Evaluates a conditional write or a serial read; nil in a transaction.
+    var caller: (any PaxosCaller)?
+    /// Receives the outcome of the present goal.
+    var completion: ((Result<Proposer.Outcome, any Error>) -> Void)?
+    /// The message that the present action waits for.
+    var preparing: PrepareCollector?
+    var proposing: ProposeCollector?
+    var committing: PaxosCommit?
+    /// The wait before a commit is sent again to other replicas.
+    var commitPause: Duration = .zero
 
     init(_ request: PaxosRequest, isRead: Bool, since: Int64, deadline: UInt64, _ coordinator: PaxosCoordinator) {
         self.request = request
@@ -54,10 +63,20 @@ final class PaxosRun: @unchecked Sendable {
         self.rule = request.serialRule(request.plan, local: coordinator.view.local)
         self.since = since
         self.deadlineNanoseconds = deadline
-        self.locks = coordinator.locks
+        self.paxos = coordinator
+        self.proposer = Proposer(
+            localDatacenter: request.serial == .localSerial ? request.plan.set.local.datacenter : nil)
     }
 
     var trace: RequestTrace? { request.trace }
+    var attempts: [PaxosProposal] { proposer.attempts }
+    var needsOnePage: Bool { isRead || request.isOnePage }
+    private var time: any TimeSource { paxos.host.time }
+
+    /// Whether to try a read without a ballot. A pending replica lacks the state, and a sole replica needs no messages.
+    var mayReadQuietly: Bool {
+        isRead && paxos.view.messages.formats >= .quietReads && plan.set.isSettled && !plan.isLocalOnly
+    }
 
     /// - Throws: if the previous replicas may have accepted a value. A majority of the new ones cannot tell for
     ///   certain.
@@ -67,13 +86,13 @@ final class PaxosRun: @unchecked Sendable {
         rule = request.serialRule(plan, local: local)
     }
 
-    func remainingTime(_ time: any TimeSource) -> Duration {
+    var remainingTime: Duration {
         let now: UInt64 = time.monotonicNanoseconds
         return now >= deadlineNanoseconds ? .zero : .nanoseconds(Int64(clamping: deadlineNanoseconds - now))
     }
 
     /// Renews the deadline while a catch-up copy makes progress, because the next request would start that copy over.
-    func renewDeadline(_ time: any TimeSource) {
+    func renewDeadline() {
         copiedPageCount += 1
         guard copiedPageCount > furthestPageCount else { return }
         furthestPageCount = copiedPageCount
@@ -81,29 +100,79 @@ final class PaxosRun: @unchecked Sendable {
     }
 
     /// Extends the deadline once, so that a request that has waited for its first promise can use it.
-    func beginTurn(_ time: any TimeSource) {
+    func beginTurn() {
         guard !roundTime.isShort, !exchange(&hasHadTurn, with: true) else { return }
-        leaveTime(min(roundTime.turn, request.timeouts.contention / 2), time)
+        leaveTime(min(roundTime.turn, request.timeouts.contention / 2))
     }
 
     /// Extends the deadline once to learn the outcome of a shared value. Its host is the request with the least time left.
-    func extendForGuests(_ time: any TimeSource) {
-        if !exchange(&isExtendedForGuests, with: true) { leaveTime(request.timeouts.contention / 2, time) }
+    func extendForGuests() {
+        if !exchange(&isExtendedForGuests, with: true) { leaveTime(request.timeouts.contention / 2) }
     }
 
-    private func leaveTime(_ duration: Duration, _ time: any TimeSource) {
+    private func leaveTime(_ duration: Duration) {
         let nanoseconds: UInt64 = UInt64(max(0, min(1e15, duration / .nanoseconds(1))))
         deadlineNanoseconds = max(deadlineNanoseconds, time.monotonicNanoseconds &+ nanoseconds)
     }
 
-    /// Waits for the partition, or until its holder takes `guest` into its round.
+    /// Returns a random time to wait before the next ballot.
+    func nextPause(isContended: Bool) -> Duration {
+        if isContended { contentionCount += 1 }
+        return backoff.next(paxos.host.entropy, roundTime, isShort: isContended && !attempts.isEmpty)
+    }
+
+    func backOff(then resume: @escaping @Sendable () -> Void) {
+        _ = paxos.loop.schedule(after: nextPause(isContended: true), resume)
+    }
+
+    func backOff() async throws { try await time.sleep(for: nextPause(isContended: true)) }
+
+    // MARK: The partition
+
+    func enterIfFree() -> Bool {
+        holdsLock = paxos.locks.enterIfFree(request.token)
+        if holdsLock { noteWait() }
+        return holdsLock
+    }
+
+    /// Waits for a partition that is held, or until its holder takes `guest` into its round.
     ///
-    /// - Throws: if the deadline passes first.
-    func enter(_ time: any TimeSource, on loop: any Loop, as guest: RoundGuest? = nil) async throws(CoordinationFailure)
-    {
-        holdsLock = await locks.enter(request.token, since: since, guest: guest, within: remainingTime(time), on: loop)
-        guard holdsLock || guest?.isTaken == true else { throw lockTimedOut() }
-        if remainingTime(time) < request.timeouts.contention / 2 { hasYielded = true }
+    /// - Parameter completion: receives an error if the deadline passes first.
+    func queue(as guest: RoundGuest? = nil, _ completion: @escaping @Sendable (CoordinationFailure?) -> Void) {
+        paxos.locks.queue(for: request.token, since: since, as: guest, within: remainingTime, on: paxos.loop) {
+            [self] hasEntered in
+            holdsLock = hasEntered
+            guard hasEntered || guest?.isTaken == true else { return completion(lockTimedOut()) }
+            noteWait()
+            completion(nil)
+        }
+    }
+
+    private func noteWait() {
+        let half: UInt64 = request.timeouts.contention.clampedNanoseconds / 2
+        if time.monotonicNanoseconds &+ half > deadlineNanoseconds { hasYielded = true }
+    }
+
+    /// Whether it may be a host or a guest. A sole replica shares its syncs instead.
+    var mayShare: Bool {
+        !isRead && request.repeatable == nil && !plan.isLocalOnly
+            && paxos.replica.shard.changes?.log(of: request.table) == nil
+    }
+
+    /// Takes the waiting requests that need the same read and the same decision. Call it before a prepare, not after:
+    ///
+    /// 1. The replicas promise and read.
+    /// 2. A client's plain write is acknowledged, and it sends a condition on that write.
+    /// 3. Evaluated on the rows of step 1, the condition would fail.
+    func takeGuests() {
+        let limit: Int = SharedRound.guestLimit - (shared?.guests.count ?? 0)
+        let guests: [RoundGuest] = paxos.locks.takeGuests(of: request.token, limit: limit) {
+            mayShare && $0.request.canShareRound(with: request)
+        }
+        if guests.isEmpty { return }
+        trace?.add("Sharing the round with \(guests.count) waiting requests")
+        if shared == nil { shared = SharedRound() }
+        shared?.add(guests)
     }
 
     /// Returns the client's error for a timeout while waiting for this node's other requests.
@@ -114,9 +183,11 @@ final class PaxosRun: @unchecked Sendable {
     }
 
     func leave() {
-        if holdsLock { locks.leave(request.token) }
+        if holdsLock { paxos.locks.leave(request.token) }
         holdsLock = false
     }
+
+    // MARK: Errors
 
     /// The error to return to the client when the deadline has passed.
     var failure: CoordinationFailure {

@@ -9,31 +9,33 @@ extension PaxosCoordinator {
     /// For at least this long, replicas prevent younger requests from finishing the value (`ProposerPriority`).
     private static let pauseNanoseconds: UInt64 = 200_000_000
 
-    /// Whether a chosen value must no longer be committed. The proposer of the next value has sent it to all replicas.
-    ///
-    /// - Throws: `CoordinationFailure` if no quorum responds. The next ballot then commits the value.
-    func isSuperseded(_ decision: PaxosProposal, _ run: PaxosRun) async throws -> Bool {
+    /// Whether a commit is so late that it needs `isSuperseded` first.
+    func mayBeSuperseded(_ decision: PaxosProposal, _ run: PaxosRun) -> Bool {
         let now: UInt64 = host.time.monotonicNanoseconds
         guard let proposed = run.proposedNanoseconds, now &- proposed > PaxosCoordinator.pauseNanoseconds,
             !decision.mutation.isEmpty, let table = replica.shard.store.table(run.request.table)
         else { return false }
         // After a pause, this node may not know of a shorter grace period yet.
-        guard
-            replica.shard.mayBeStale(at: now)
-                || replica.shard.admission.mayHavePurged(table, since: decision.origin.microseconds)
-        else { return false }
+        return replica.shard.mayBeStale(at: now)
+            || replica.shard.admission.mayHavePurged(table, since: decision.origin.microseconds)
+    }
+
+    /// Whether a chosen value must no longer be committed. The proposer of the next value has sent it to all replicas.
+    ///
+    /// - Throws: if no quorum responds. The next ballot then commits the value.
+    func isSuperseded(_ decision: PaxosProposal, _ run: PaxosRun) async throws(CoordinationFailure) -> Bool {
         run.trace?.add("The commit is late: looking for a later decision")
         let deadline: UInt64 = run.request.timeouts.contentionDeadline(host.time)
         let readRun: PaxosRun = PaxosRun(run.request, isRead: true, since: run.since, deadline: deadline, self)
         readRun.highest = max(run.highest, decision.ballot)
-        let round: PrepareRound
-        do { round = try await prepareUntilPromised(readRun) } catch {
+        do { try await readRun.pursue(.promise) } catch {
             run.trace?.add("The commit is left to the next ballot, because no quorum answered: \(error)")
             let needed: Int = run.rule.needed
             throw decision.transaction == nil
                 ? CoordinationFailure.outcomeUnknown(run.request.serial, received: 0, required: needed)
                 : CoordinationFailure.writeTimedOut(.simple, run.request.commit, received: 0, required: needed)
         }
+        guard let round = readRun.proposer.promises else { preconditionFailure("the goal was a quorum's promises") }
         release(round.ballot, readRun)
         return round.latestCommit?.origin ?? .none > decision.origin
     }
@@ -50,11 +52,5 @@ extension PaxosCoordinator {
         guard level == .any || serial.implies(requirement) else {
             throw .writeTimedOut(.simple, level, received: 0, required: requirement.needed)
         }
-    }
-
-    /// Commits the value of another request, without waiting for the replicas.
-    func commitInBackground(_ decision: PaxosProposal, _ run: PaxosRun) async {
-        // After an error, the next ballot finds the value again.
-        if (try? await isSuperseded(decision, run)) == false { startCommit(decision, run) }
     }
 }

@@ -5,8 +5,8 @@ import Environment
 /// A conditional write that waits for its partition. The holder of the partition may decide it along with its own.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
-final class RoundGuest: Awaited<RoundGuest.End>, @unchecked Sendable {
-    enum End {
+final class RoundGuest: @unchecked Sendable {
+    enum End: Sendable {
         /// Its evaluation under this ballot counts.
         case decided(Ballot)
         /// It has not been applied, and never will be.
@@ -17,14 +17,33 @@ final class RoundGuest: Awaited<RoundGuest.End>, @unchecked Sendable {
     }
 
     let request: PaxosRequest
-    /// Returns the request's mutation, which is empty if it writes nothing. The integer is its position in the round.
-    fileprivate let evaluate: ([MergedPage], Ballot, Int) throws -> [UInt8]
+    private let caller: any PaxosCaller
+    private let loop: any Loop
+    /// Nil once the guest has left the round.
+    private var completion: (@Sendable (End) -> Void)?
     var isTaken: Bool = false
     /// The ballots whose values include this request, and whether it writes there.
     fileprivate var writes: [Ballot: Bool] = [:]
 
-    init(_ request: PaxosRequest, evaluate: @escaping ([MergedPage], Ballot, Int) throws -> [UInt8]) {
-        (self.request, self.evaluate) = (request, evaluate)
+    /// - Parameter completion: runs as a job of its own, and not inside the host's work.
+    init(
+        _ request: PaxosRequest, _ caller: any PaxosCaller, on loop: any Loop,
+        _ completion: @escaping @Sendable (End) -> Void
+    ) {
+        (self.request, self.caller, self.loop, self.completion) = (request, caller, loop, completion)
+    }
+
+    fileprivate var hasLeft: Bool { completion == nil }
+
+    /// Returns the request's mutation, which is empty if it writes nothing.
+    fileprivate func evaluate(_ pages: [MergedPage], _ ballot: Ballot, position: Int) throws -> [UInt8] {
+        // The tie makes the paths of list elements unique.
+        let own: Ballot = Ballot(microseconds: ballot.microseconds, tie: ballot.tie &+ UInt64(position))
+        return try caller.choose(pages, under: ballot, tie: own.tie)
+    }
+
+    fileprivate func finish(_ end: End) {
+        if let completion = completion.take() { loop.execute { completion(end) } }
     }
 }
 
@@ -65,14 +84,14 @@ final class SharedRound {
                 dismiss(guest, .undecided)
                 continue
             }
-            let evaluated: [UInt8]? = try? guest.evaluate(rows, ballot, index + 1)
+            let evaluated: [UInt8]? = try? guest.evaluate(rows, ballot, position: index + 1)
             guard let mutation = evaluated, value.add(mutation) else {
                 dismiss(guest, evaluated.map(value.isTooFull) == true ? .undecided : .leftOut)
                 continue
             }
             guest.writes[ballot] = !mutation.isEmpty
         }
-        guests.removeAll { $0.end != nil }
+        guests.removeAll(where: \.hasLeft)
         if !value.mutation.isEmpty { openBallots.append(ballot) }
         if own.isEmpty { guestBallots.insert(ballot) }
         return value.mutation

@@ -145,10 +145,29 @@ package struct PaxosTable: Sendable {
 
         /// Returns a decision's expiry, counted from its ballot so that it is the same on all replicas. It is not
         /// counted from `origin`, which can be older than a proposal that the decision superseded.
-        func expiry(of decision: PaxosProposal) -> Int64 {
-            min(expiry, decision.ballot.microseconds / 1_000_000 &+ Int64(seconds))
+        func expiry(ofDecision ballot: Ballot) -> Int64 {
+            min(expiry, ballot.microseconds / 1_000_000 &+ Int64(seconds))
         }
     }
+
+    /// The parts of a state that a write replaces.
+    struct Change {
+        let promised: Bool
+        let accepted: Bool
+        let committed: Bool
+        /// Nil to keep the stored one.
+        var receipt: UInt32?
+
+        init(from old: borrowing PaxosState, to new: borrowing PaxosState) {
+            (promised, accepted) = (old.promised != new.promised, old.accepted != new.accepted)
+            committed = old.committed != new.committed
+        }
+
+        var isEmpty: Bool { !promised && !accepted && !committed }
+    }
+
+    /// The keys of a row.
+    typealias Address = (token: Token, key: [UInt8], clustering: [UInt8])
 
     /// Returns the mutation that changes a partition's row from `stored` to `state`.
     ///
@@ -157,25 +176,36 @@ package struct PaxosTable: Sendable {
         in clustering: [UInt8], key: [UInt8], from stored: Stored, to state: PaxosState, _ lifetime: Lifetime,
         receipt: UInt32? = nil
     ) -> [UInt8] {
-        let value: PaxosProposal? = state.accepted ?? state.committed
-        let recordByteCount: Int = 64 * (value?.transaction?.participants.count ?? 0)
-        let byteCount: Int =
-            Ballot.byteCount * PaxosProposal.ancestorLimit + (value?.mutation.count ?? 0) + recordByteCount
-        return mutation(in: clustering, key: key, base: state.floor, byteCount: byteCount) { row, writer in
+        var change: Change = Change(from: stored.state, to: state)
+        change.receipt = receipt
+        var writer: ByteWriter = ByteWriter(capacity: 256)
+        var scratch: ByteWriter = ByteWriter(capacity: 64)
+        write(
+            change, of: stored, to: state, lifetime, at: (Token(ofKey: key.span.bytes), key, clustering), &writer,
+            &scratch)
+        return writer.array()
+    }
+
+    /// Appends that mutation to `writer`. Hot: once for each message.
+    func write(
+        _ change: Change, of stored: borrowing Stored, to state: PaxosState, _ lifetime: Lifetime, at address: Address,
+        _ writer: inout ByteWriter, _ value: inout ByteWriter
+    ) {
+        let timestamps: SIMD16<Int64> = stored.timestamps
+        write(rowAt: address, base: state.floor, to: &writer) { row, writer in
             for column in columns {
-                guard let change = change(of: column, from: stored.state, to: state, receipt, lifetime) else {
-                    continue
-                }
+                value.removeAll()
+                guard let expiry = writeValue(of: column, change, state, lifetime, to: &value) else { continue }
                 // A tombstone wins a timestamp tie, so it needs no increment. Its timestamp must stay below the next
                 // ballot's.
-                let earliest: Int64 = stored.timestamps[Int(column)] &+ (change.value == nil ? 0 : 1)
+                let earliest: Int64 = timestamps[Int(column)] &+ (value.isEmpty ? 0 : 1)
                 let timestamp: Int64 = max(earliest, ballot(of: column, in: state).microseconds)
-                if let value = change.value {
-                    row.live(
-                        column: column, timestamp: timestamp, ttl: lifetime.seconds, expiresSeconds: change.expiry,
-                        value: value.span.bytes, to: &writer)
-                } else {
+                if value.isEmpty {
                     row.tombstone(column: column, timestamp: timestamp, deletedSeconds: lifetime.now, to: &writer)
+                } else {
+                    row.live(
+                        column: column, timestamp: timestamp, ttl: lifetime.seconds, expiresSeconds: expiry,
+                        value: value.span, to: &writer)
                 }
             }
         }
@@ -184,22 +214,23 @@ package struct PaxosTable: Sendable {
     /// Returns the mutation that records a settlement. It does not depend on the stored state, so it is safe if it
     /// arrives before the decision.
     func mutation(in clustering: [UInt8], key: [UInt8], settling origin: Ballot, _ lifetime: Lifetime) -> [UInt8] {
-        mutation(in: clustering, key: key, base: origin, byteCount: 0) { row, writer in
+        var writer: ByteWriter = ByteWriter(capacity: 256)
+        write(rowAt: (Token(ofKey: key.span.bytes), key, clustering), base: origin, to: &writer) { row, writer in
             withUnsafeBytes(of: PaxosTable.abbreviation(of: origin).bigEndian) { abbreviation in
                 row.live(
                     column: settlement, timestamp: origin.microseconds, ttl: lifetime.seconds,
                     expiresSeconds: lifetime.expiry, value: abbreviation.bytes, to: &writer)
             }
         }
+        return writer.array()
     }
 
-    private func mutation(
-        in clustering: [UInt8], key: [UInt8], base: Ballot, byteCount: Int,
+    private func write(
+        rowAt address: Address, base: Ballot, to writer: inout ByteWriter,
         cells: (inout RowWriter, inout ByteWriter) -> Void
-    ) -> [UInt8] {
-        var writer = ByteWriter(capacity: 256 + byteCount)
-        var mutation = MutationWriter(
-            table: id, token: Token(ofKey: key.span.bytes), key: key.span.bytes, to: &writer)
+    ) {
+        let (key, clustering): ([UInt8], [UInt8]) = (address.key, address.clustering)
+        var mutation = MutationWriter(table: id, token: address.token, key: key.span.bytes, to: &writer)
         mutation.beginRows(&writer)
         let start: Int = mutation.beginRow(clustering: clustering.span.bytes, to: &writer)
         var row = RowWriter(marker: nil, baseTimestamp: base.microseconds, deletion: .none, to: &writer)
@@ -208,7 +239,6 @@ package struct PaxosTable: Sendable {
         mutation.endBody(start, &writer)
         mutation.beginRanges(&writer)
         mutation.finish(&writer)
-        return writer.array()
     }
 
     /// Returns the ballot that gives a cell its write timestamp. Streaming merges the rows of several replicas by
@@ -217,29 +247,32 @@ package struct PaxosTable: Sendable {
     private func ballot(of column: UInt16, in state: PaxosState) -> Ballot {
         switch column {
         case promised: state.promised
-        case accepted, acceptedBallot: (state.accepted ?? state.committed)?.ballot ?? .none
+        case accepted, acceptedBallot: state.accepted?.ballot ?? state.committed?.ballot ?? .none
         default: state.committed?.ballot ?? .none
         }
     }
 
-    private func change(
-        of column: UInt16, from old: PaxosState, to new: PaxosState, _ newReceipt: UInt32?, _ lifetime: Lifetime
-    ) -> (value: [UInt8]?, expiry: Int64)? {
+    /// Writes the new value of a cell, or nothing for a tombstone. Returns its expiry, or nil if it does not change.
+    private func writeValue(
+        of column: UInt16, _ change: Change, _ state: PaxosState, _ lifetime: Lifetime, to value: inout ByteWriter
+    ) -> Int64? {
         switch column {
-        case promised where old.promised != new.promised: return (new.promised.uuid.bytes, lifetime.expiry)
-        case acceptedBallot where old.accepted != new.accepted:
-            return (new.accepted?.ballot.uuid.bytes, lifetime.expiry)
-        case accepted where old.accepted != new.accepted: return (new.accepted?.encoded, lifetime.expiry)
-        case committedBallot where old.committed != new.committed:
-            return new.committed.map { ($0.ballot.uuid.bytes, lifetime.expiry(of: $0)) }
-        case committed where old.committed != new.committed:
-            return new.committed.map { ($0.encoded, lifetime.expiry(of: $0)) }
-        case receipt:
-            guard let newReceipt, let decision = new.committed else { return nil }
-            var writer = ByteWriter(capacity: 4)
-            writer.write(newReceipt)
-            return (writer.array(), lifetime.expiry(of: decision))
-        default: return nil
+        case promised where change.promised: value.writeIdentifier(state.promised.uuid)
+        case acceptedBallot where change.accepted:
+            if let ballot = state.accepted?.ballot { value.writeIdentifier(ballot.uuid) }
+        case accepted where change.accepted: state.accepted?.write(to: &value)
+        default:
+            guard let ballot = state.committed?.ballot else { return nil }
+            switch column {
+            case committedBallot where change.committed: value.writeIdentifier(ballot.uuid)
+            case committed where change.committed: state.committed?.write(to: &value)
+            case receipt:
+                guard let receipt = change.receipt else { return nil }
+                value.write(receipt)
+            default: return nil
+            }
+            return lifetime.expiry(ofDecision: ballot)
         }
+        return lifetime.expiry
     }
 }

@@ -2,26 +2,19 @@ package import Cluster
 import Environment
 import Primitives
 
-/// Accumulates the participants' responses to one Paxos message. A position is a replica's index in its replica set.
-package protocol ParticipantResponses: SendableMetatype {
-    mutating func replied(_ position: Int, _ body: RawSpan)
-    mutating func failed(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure)
-    /// Whether further responses cannot change the outcome.
-    var isOver: Bool { get }
-    /// Whether any participant has rejected the message, which shortens the wait for the others.
-    var hasRefusal: Bool { get }
-    /// Whether the round can no longer succeed unless one of some participants responds.
-    func isLost(without positions: UInt64) -> Bool
-}
-
-extension ParticipantResponses {
-    package func isLost(without positions: UInt64) -> Bool { false }
-}
-
-/// Counts the promises for one ballot, and determines what must happen before a new value is proposed with it.
+/// Counts the promises for one ballot, and determines what must happen before a new value is proposed with it. A position
+/// is a replica's index in its replica set.
 ///
-/// A pure value: `PaxosCoordinator` feeds it responses and acts on `step`.
-package struct PrepareRound: ParticipantResponses, Sendable {
+/// A pure value: a `PrepareCollector` feeds it responses, and the `Proposer` acts on `step`.
+package struct PrepareRound: Sendable {
+    private struct Promise {
+        let position: Int
+        /// The ballot of its last decision.
+        let committed: Ballot?
+        /// Nil for a replica that is gaining the partition.
+        let page: ReadPage?
+    }
+
     package let ballot: Ballot
     package let rule: ConsistencyRequirement
     /// The positions to which the prepare was sent.
@@ -30,7 +23,8 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     /// only the owners' rows and decisions count. Every quorum includes a quorum of the owners.
     private let gaining: UInt64
     package private(set) var promised: UInt64 = 0
-    package private(set) var pages: [Int: ReadPage] = [:]
+    /// The promises, ordered by position.
+    private var promises: [Promise] = []
     package private(set) var failures: [NodeID: ReplicaFailure] = [:]
     /// The highest ballot seen in this round.
     package private(set) var highest: Ballot
@@ -39,7 +33,6 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     /// The latest decision reported by any promiser; without its mutation if any of them recorded it that way.
     package private(set) var latestCommit: PaxosProposal?
     private(set) var firstTimestamp: Int64?
-    private var commitBallots: [Int: Ballot] = [:]
     private var lastAccepted: PaxosProposal?
     /// The ballots of the first promiser's accepted value and decision, and whether another one's differ.
     private var firstBallots: (accepted: Ballot?, committed: Ballot?)?
@@ -60,10 +53,11 @@ package struct PrepareRound: ParticipantResponses, Sendable {
 
     package var hasRefusal: Bool { refused != 0 }
     /// Whether any replica has a different placement for the partition.
-    package var hasOtherPlacement: Bool { failures.values.contains(.placementMismatch) }
+    package var hasOtherPlacement: Bool { !failures.isEmpty && failures.values.contains(.placementMismatch) }
     package var isPromised: Bool { rule.isMet(by: promised) }
     /// Whether so many replicas have rejected or failed that a quorum is impossible.
     package var isLost: Bool { isLost(without: 0) }
+    /// Whether the round can no longer succeed unless one of some participants responds.
     package func isLost(without positions: UInt64) -> Bool {
         !rule.isMet(by: promised | asked & ~refused & ~failedPositions & ~positions)
     }
@@ -101,11 +95,13 @@ package struct PrepareRound: ParticipantResponses, Sendable {
         case .promised(let accepted, let committed):
             promised |= bit
             if let accepted, !accepted.isEmpty { acceptedWrites.append(accepted) }
-            commitBallots[position] = committed?.ballot
+            promises.reserveCapacity(asked.nonzeroBitCount)
+            promises.insert(
+                Promise(position: position, committed: committed?.ballot, page: gaining & bit == 0 ? page : nil),
+                at: (promised & (bit &- 1)).nonzeroBitCount)
             if let firstBallots, firstBallots != (accepted?.ballot, committed?.ballot) { hasOtherBallots = true }
             if firstBallots == nil { firstBallots = (accepted?.ballot, committed?.ballot) }
             guard gaining & bit == 0 else { return }
-            if let page { pages[position] = page }
             if let accepted, accepted.ballot > lastAccepted?.ballot ?? .none { lastAccepted = accepted }
             if let committed {
                 let earlier: PaxosProposal? = latestCommit
@@ -135,18 +131,39 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     /// Whether a participant may lack the last decision. A replica must record that decision before it accepts the next
     /// one, or the decision could be lost.
     package func lacksLatestCommit(_ position: Int) -> Bool {
-        guard let latest = latestCommit else { return false }
-        return commitBallots[position] ?? .none < latest.ballot
+        guard let latest = latestCommit?.ballot else { return false }
+        return !promises.contains { $0.position == position && $0.committed ?? .none >= latest }
     }
 
     /// The promisers whose last decision is this one.
     func holders(of decision: PaxosProposal) -> UInt64 {
-        commitBallots.reduce(0) { $1.value == decision.ballot ? $0 | bit($1.key) : $0 }
+        promises.reduce(0) { $1.committed == decision.ballot ? $0 | bit($1.position) : $0 }
     }
 
     /// Returns the pages of the given promisers, ordered by position.
-    func pages(of positions: UInt64) -> [ReadPage] {
-        pages.filter { positions & bit($0.key) != 0 }.sorted { $0.key < $1.key }.map(\.value)
+    package func pages(of positions: UInt64 = .max) -> [ReadPage] {
+        promises.compactMap { positions & bit($0.position) == 0 ? nil : $0.page }
+    }
+
+    /// The oldest truncation that the pages report; nil without pages.
+    var truncation: Int64? {
+        promises.reduce(nil) { (oldest: Int64?, promise: Promise) in
+            (promise.page?.truncation).map { min($0, oldest ?? .max) } ?? oldest
+        }
+    }
+
+    /// The pages as one.
+    func mergedPage(isReversed: Bool) -> MergedPage {
+        // Digests omit tombstones that are past their grace period, but a decision has to be later than those too.
+        if let first = promises.first(where: { $0.page != nil })?.page,
+            promises.allSatisfy({
+                $0.page.map { $0.fragments == first.fragments && $0.covered == first.covered } ?? true
+            })
+        {
+            return MergedPage(pages: [first], covered: first.covered)
+        }
+        let all: [ReadPage] = pages()
+        return MergedPage(pages: all, covered: .earliest(all.map(\.covered), isReversed: isReversed))
     }
 
     /// Whether all participants have promised and none has an unfinished proposal. Then no older proposal can still be
@@ -161,20 +178,20 @@ package struct PrepareRound: ParticipantResponses, Sendable {
     var wasQuiet: Bool { !wasDisturbed && unanimousPage != nil }
 
     /// Whether a quorum has answered a read without a ballot with the same state.
-    var isUnanimous: Bool { isPromised && !hasOtherBallots && pages.count == promised.nonzeroBitCount }
+    var isUnanimous: Bool { isPromised && !hasOtherBallots && promises.allSatisfy { $0.page != nil } }
 
     /// The page of a quorum whose members all have the same state and rows.
     var unanimousPage: ReadPage? {
-        guard isPromised, let page = pages.first?.value else { return nil }
+        guard isPromised, let page = promises.first(where: { $0.page != nil })?.page else { return nil }
         #if PLANTS
-        if InjectedBug.isEnabled(.readPastProposal) { return pages.min { $0.key < $1.key }?.value }
+        if InjectedBug.isEnabled(.readPastProposal) { return page }
         #endif
         guard isUnanimous else { return nil }
-        return pages.values.allSatisfy { $0 == page } ? page : nil
+        return promises.allSatisfy { $0.page == page } ? page : nil
     }
 
     /// The ancestors of a new value.
-    package var lineage: [Ballot] { latestCommit?.lineage ?? [.none] }
+    package var lineage: [Ballot] { latestCommit?.lineage ?? PaxosProposal.noAncestors }
 
     /// The proposer's next step with this ballot.
     package enum Step: Sendable, Equatable {
@@ -205,7 +222,7 @@ package struct PrepareRound: ParticipantResponses, Sendable {
 }
 
 /// Counts the acceptances of a proposal.
-package struct ProposeRound: ParticipantResponses, Sendable {
+package struct ProposeRound: Sendable {
     package let rule: ConsistencyRequirement
     package private(set) var asked: UInt64
     package private(set) var accepted: UInt64 = 0

@@ -3,6 +3,13 @@ import DataModel
 import Environment
 import Storage
 
+/// What a proposal may do about the last decision.
+enum CatchUp {
+    /// It goes ahead, with that decision in the form that lagging participants may commit; nil if there is none.
+    case attach(PaxosProposal?)
+    case needsNewBallot
+}
+
 /// Catch-up: brings the last decision to a quorum before anything else is proposed.
 ///
 ///     current rows, from promisers that have the decision ─▶ the other promisers ─▶ the decision without its mutation
@@ -15,42 +22,58 @@ extension PaxosCoordinator {
     /// The maximum number of rows per read.
     private static let copiedRowLimit = 1_000
 
-    /// Returns the last decision in the form that lagging participants may commit, or nil if a new ballot is needed.
-    func catchUp(with decision: PaxosProposal, _ round: PrepareRound, _ run: PaxosRun) async throws -> PaxosProposal? {
-        if needsCommit(decision, round, run) {
-            // If the stamp is from a promiser that missed a truncation, replicas would acknowledge the commit without
-            // applying its rows.
-            if let table = replica.shard.store.table(run.request.table),
-                replica.shard.admission.isPaxosValueOvertaken(run.truncation, in: table)
-            {
-                return nil
-            }
-            let failure: CoordinationFailure? = await startCommit(decision, run, level: .any).wait()
-            return failure == nil ? decision.withoutMutation : nil
-        }
+    /// Returns nil if rows must be sent first.
+    func catchUpWithoutWaiting(_ round: PrepareRound, _ run: PaxosRun) -> CatchUp? {
+        guard let decision = round.latestCommit else { return .attach(nil) }
+        if needsCommit(decision, round, run) { return nil }
         let isOld: Bool = decision.origin.microseconds < view.clock.date &- PaxosCoordinator.commitMicroseconds
-        guard isOld, !decision.mutation.isEmpty else { return decision }
+        guard isOld, !decision.mutation.isEmpty else { return .attach(decision) }
         let holders: UInt64 = round.holders(of: decision)
-        if run.rule.isMet(by: holders) { return decision.withoutMutation }
+        if run.rule.isMet(by: holders) { return .attach(decision.withoutMutation) }
         let span = TruncationSpan(round.pages(of: holders).map(\.truncation))
         // Replicas reject rows from a replica that has missed a truncation.
-        if round.pages.values.contains(where: { $0.truncation > span.oldest }) { return decision }
+        return round.pages().contains { $0.truncation > span.oldest } ? .attach(decision) : nil
+    }
+
+    func catchUp(_ round: PrepareRound, _ run: PaxosRun) async throws -> CatchUp {
+        if let known = catchUpWithoutWaiting(round, run) { return known }
+        guard let decision = round.latestCommit else { return .attach(nil) }
+        let hasRows: Bool =
+            needsCommit(decision, round, run)
+            ? await commit(decision, run) : try await copyRows(of: decision, round, run)
+        return hasRows ? .attach(decision.withoutMutation) : .needsNewBallot
+    }
+
+    private func commit(_ decision: PaxosProposal, _ run: PaxosRun) async -> Bool {
+        // If the stamp is from a promiser that missed a truncation, replicas would acknowledge the commit without
+        // applying its rows.
+        if let table = replica.shard.store.table(run.request.table),
+            replica.shard.admission.isPaxosValueOvertaken(run.truncation, in: table)
+        {
+            return false
+        }
+        return await startCommit(decision, run, level: .any).wait() == nil
+    }
+
+    private func copyRows(of decision: PaxosProposal, _ round: PrepareRound, _ run: PaxosRun) async throws -> Bool {
+        let holders: UInt64 = round.holders(of: decision)
+        let span = TruncationSpan(round.pages(of: holders).map(\.truncation))
         run.trace?.add("Copying the rows of ballot \(decision.ballot.uuid) to replicas that missed its commit")
         reached(.paxosCopiesOldDecision)
         let outline = try DecisionOutline(decision.mutation)
         if let deletions = outline.deletions {
-            guard await deliver([deletions], span, to: round.promised & ~holders, run) else { return nil }
+            guard await deliver([deletions], span, to: round.promised & ~holders, run) else { return false }
         }
         run.copiedPageCount = 0
         var rows: ArraySlice<ClusteringSlice> = outline.rows[...]
         // At least once, for the static row.
         repeat {
             let slices = Array(rows.prefix(PaxosCoordinator.copiedRowLimit))
-            guard try await copy(slices, of: decision, round, run) else { return nil }
+            guard try await copy(slices, of: decision, round, run) else { return false }
             rows = rows.dropFirst(slices.count)
-            if !rows.isEmpty { run.renewDeadline(host.time) }
+            if !rows.isEmpty { run.renewDeadline() }
         } while !rows.isEmpty
-        return decision.withoutMutation
+        return true
     }
 
     /// Whether a transaction's decision must be committed rather than copied. A retry with its ID can acknowledge it
@@ -88,7 +111,7 @@ extension PaxosCoordinator {
             let span = TruncationSpan(pages.map(\.truncation))
             guard await deliver(repairs[0], span, to: responses.promised & ~holders, run) else { return false }
             guard let covered, covered.clustering != nil else { return true }
-            run.renewDeadline(host.time)
+            run.renewDeadline()
             read.command = read.command.after(covered)
         }
     }
@@ -110,12 +133,13 @@ extension PaxosCoordinator {
                 // The rows may have been deleted and purged while this node was paused.
                 let slack: UInt64 = UInt64(ReadCoordinator.Round.repairSlackSeconds) * 1_000_000_000
                 guard host.time.monotonicNanoseconds < run.deadlineNanoseconds &+ slack else { return false }
-                let collector = PaxosResponseCollector(CopyRound(silent: targets), on: loop)
-                for position in 0..<min(plan.set.count, ConsistencyRequirement.maximumReplicaCount)
-                where targets & 1 << UInt64(position) != 0 {
-                    send(ReadRepair(span, piece), position, epoch, run, collector)
-                }
-                guard await collector.wait(atMost: limit).silent == 0 else { return false }
+                let all: ConsistencyRequirement.Group = ConsistencyRequirement.Group(
+                    members: targets, needed: targets.nonzeroBitCount)
+                let collector: ConfirmationCollector = ConfirmationCollector(
+                    of: targets, ConsistencyRequirement([all], needed: all.needed), on: loop)
+                for position in Positions(targets) { send(ReadRepair(span, piece), position, epoch, run, collector) }
+                await collector.wait(atMost: limit)
+                guard collector.isConfirmed else { return false }
             }
         }
         return true
@@ -123,7 +147,7 @@ extension PaxosCoordinator {
 
     private func send(
         _ repair: ReadRepair, _ position: Int, _ epoch: UInt64, _ run: PaxosRun,
-        _ collector: PaxosResponseCollector<CopyRound>
+        _ collector: ConfirmationCollector
     ) {
         let node: NodeID = run.plan.set.node(at: position)
         guard position != run.plan.localPosition else {
@@ -132,9 +156,9 @@ extension PaxosCoordinator {
             host.background.run("catch up with a decision", on: loop) {
                 do {
                     try await shard.apply(repair.mutation, ticket)
-                    collector.update { $0.confirmed(position) }
+                    collector.confirm(position)
                 } catch {
-                    collector.update { $0.failed(position, node, ReplicaError.reason(error)) }
+                    collector.failed(position, node, ReplicaError.reason(error))
                 }
             }
             return
@@ -143,21 +167,8 @@ extension PaxosCoordinator {
         let outcome: SendOutcome = link.begin(
             .readRepair, for: collector, tag: UInt64(position),
             timeoutMilliseconds: run.request.timeouts.write.paxosMilliseconds, placement: epoch, trace: run.trace)
-        guard outcome == .ready else { return collector.update { $0.failed(position, node, .nodeDown) } }
+        guard outcome == .ready else { return collector.failed(position, node, .nodeDown) }
         repair.write(to: &link.output)
         link.end()
     }
-}
-
-/// Waits for all participants to which a mutation was sent.
-private struct CopyRound: ParticipantResponses, Sendable {
-    /// The positions that have not confirmed it.
-    var silent: UInt64
-    var hasRefusal = false
-
-    var isOver: Bool { silent == 0 || hasRefusal }
-
-    mutating func confirmed(_ position: Int) { silent &= ~(1 << UInt64(position & 63)) }
-    mutating func replied(_ position: Int, _ body: RawSpan) { confirmed(position) }
-    mutating func failed(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) { hasRefusal = true }
 }

@@ -1,4 +1,5 @@
 import DataModel
+import Environment
 
 /// Tracks which proposer holds a recent promise for each partition, so that younger requests let it finish.
 ///
@@ -90,6 +91,6 @@ struct ProposerPriority {
     }
 
     private static func end(of duration: Duration, from now: UInt64) -> UInt64 {
-        now &+ UInt64(duration / .nanoseconds(1))
+        now &+ duration.clampedNanoseconds
     }
 }
