@@ -117,52 +117,69 @@ package final class BatchLog: Sendable {
 
     // MARK: Storing
 
-    func shard(of batch: UUID) -> Int {
-        let key: [UInt8] = batch.bytes
-        return node.slices.shard(of: Token(ofKey: key.span.bytes))
-    }
+    func shard(of batch: UUID) -> Int { node.slices.shard(of: BatchTable.token(batch)) }
 
     var currentShard: ReplicaShard? { node.shards.first(where: \.store.loop.isCurrent) }
 
-    /// Stores a batch. It is durable when this returns.
-    func store(_ batch: StoredBatch) async throws {
+    /// Stores a batch. The completion runs on `loop` once the batch is durable or has failed, possibly before this returns.
+    func store(_ batch: StoredBatch, from loop: any Loop, _ completion: @escaping @Sendable (ReplicaError?) -> Void) {
         // Replay would treat a table that is still unknown here as dropped, and apply only part of the batch.
-        if let epoch = batch.schemaEpoch, epoch > node.shards[0].admission.schemaEpoch {
-            try await node.run(on: 0) { try await $0.waitForSchema(epoch) }
+        if let epoch = batch.schemaEpoch, case let first = node.shards[0], epoch > first.admission.schemaEpoch {
+            host.background.run("wait for the schema of a batch", on: first.store.loop) { [self] in
+                do throws(ReplicaError) { try await first.waitForSchema(epoch) } catch {
+                    return loop.execute { completion(error) }
+                }
+                loop.execute { [self] in storeWithSchema(batch, from: loop, completion) }
+            }
+        } else {
+            storeWithSchema(batch, from: loop, completion)
         }
+    }
+
+    private func storeWithSchema(
+        _ batch: StoredBatch, from loop: any Loop, _ completion: @escaping @Sendable (ReplicaError?) -> Void
+    ) {
         let now: Int64 = clock.nextCorrected()
         // If a table is recreated after `now`, replay detects that by its creation time.
         for mutation in batch.mutations {
             guard let epoch = batch.schemaEpoch, let id = UUID(mutation.span.bytes), let replication = tables(id) else {
                 continue
             }
-            guard replication.incarnation <= epoch else { throw ReplicaError.staleSchema }
+            guard replication.incarnation <= epoch else { return completion(.staleSchema) }
             // If a TRUNCATE has overtaken the batch, storing it now would make it appear newer than the TRUNCATE.
             if let knownStamp = batch.truncation, let stamp = node.truncations?.announced(id), stamp > knownStamp {
-                throw ReplicaError.truncated(stamp)
+                return completion(.truncated(stamp))
             }
         }
-        try await node.apply(table.storing(batch, at: now), WriteTicket(.batchLog))
-        shared.withLock { shared in
-            shared.storedAtMicroseconds[batch.id] = now
-            shared.counters.stored += 1
+        write(table.storing(batch, at: now)) { [self] failure in
+            if failure == nil {
+                shared.withLock { shared in
+                    shared.storedAtMicroseconds[batch.id] = now
+                    shared.counters.stored += 1
+                }
+                currentShard?.recordGroup(batch.mutations)
+            }
+            if loop.isCurrent { completion(failure) } else { loop.execute { completion(failure) } }
         }
-        currentShard?.recordGroup(batch.mutations)
     }
 
     /// Removes a completed batch. If the removal fails, the batch is replayed, which is harmless.
-    func remove(_ batch: UUID) async {
-        let storedAtMicroseconds: Int64 = shared.withLock { $0.storedAtMicroseconds.removeValue(forKey: batch) } ?? .min
-        let removal: [UInt8] = table.removing(
-            batch, at: max(clock.next(), storedAtMicroseconds == .min ? .min : storedAtMicroseconds &+ 1),
-            nowSeconds: host.time.wallSeconds)
-        do {
-            try await node.apply(removal, WriteTicket(.batchLog))
-        } catch {
-            if storedAtMicroseconds != .min {
-                shared.withLock { $0.storedAtMicroseconds[batch] = storedAtMicroseconds }
-            }
+    ///
+    /// - Parameter completion: runs on any loop.
+    func remove(_ batch: UUID, _ completion: @escaping @Sendable () -> Void) {
+        let storedAt: Int64? = shared.withLock { $0.storedAtMicroseconds.removeValue(forKey: batch) }
+        let timestamp: Int64 = max(clock.next(), storedAt.map { $0 &+ 1 } ?? .min)
+        write(table.removing(batch, at: timestamp, nowSeconds: host.time.wallSeconds)) { [self] failure in
+            if failure != nil, let storedAt { shared.withLock { $0.storedAtMicroseconds[batch] = storedAt } }
+            completion()
         }
+    }
+
+    /// The completion runs on the mutation's shard.
+    private func write(_ mutation: [UInt8], _ completion: @escaping @Sendable (ReplicaError?) -> Void) {
+        let shard: ReplicaShard = node.shards[node.slices.shard(of: Token(ofMutation: mutation.span.bytes) ?? .minimum)]
+        if shard.store.loop.isCurrent { return shard.apply(ownRow: mutation, WriteTicket(.batchLog), completion) }
+        shard.store.loop.execute { shard.apply(ownRow: mutation, WriteTicket(.batchLog), completion) }
     }
 
     // MARK: Replaying
@@ -244,7 +261,7 @@ package final class BatchLog: Sendable {
                     continue
                 }
             } catch { return }
-            await remove(batch)
+            await withUnsafeContinuation { waiter in remove(batch) { waiter.resume() } }
         }
     }
 

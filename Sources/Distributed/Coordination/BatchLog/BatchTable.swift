@@ -39,8 +39,7 @@ package struct BatchTable: Sendable {
     }
 
     static func token(_ batch: UUID) -> Token {
-        let key: [UInt8] = BatchTable.key(batch)
-        return Token(ofKey: key.span.bytes)
+        withUnsafeBytes(of: (batch.high.bigEndian, batch.low.bigEndian)) { Token(ofKey: $0.bytes) }
     }
 
     private func begin(_ batch: UUID, _ writer: inout ByteWriter) -> MutationWriter {

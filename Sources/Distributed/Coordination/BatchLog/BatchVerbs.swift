@@ -9,19 +9,17 @@ package final class BatchVerbs: RequestHandler, @unchecked Sendable {
     private let messages: ShardMessages
     private let log: BatchLog
     private let loop: any Loop
-    private let host: Host
 
-    private init(_ messages: ShardMessages, _ loop: any Loop, _ log: BatchLog, _ host: Host) {
+    private init(_ messages: ShardMessages, _ loop: any Loop, _ log: BatchLog) {
         self.messages = messages
         self.loop = loop
         self.log = log
-        self.host = host
     }
 
     /// Registers a handler on each loop. Call once, before any message arrives.
     package static func register(on messages: [ShardMessages], _ log: BatchLog, _ host: Host) {
         for (index, shard) in messages.enumerated() {
-            let verbs = BatchVerbs(shard, host.loops[index], log, host)
+            let verbs = BatchVerbs(shard, host.loops[index], log)
             for verb in [Verb.batchStore, .batchRemove] { shard.handle(verb, by: verbs) }
         }
     }
@@ -31,8 +29,7 @@ package final class BatchVerbs: RequestHandler, @unchecked Sendable {
             if verb == .batchStore {
                 store(try BatchMessage.readBatch(body), reply)
             } else {
-                let batch: UUID = try BatchMessage.readID(body)
-                host.background.run("forget a batch", on: loop) { [self] in await log.remove(batch) }
+                log.remove(try BatchMessage.readID(body)) {}
             }
         } catch {
             messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
@@ -40,18 +37,17 @@ package final class BatchVerbs: RequestHandler, @unchecked Sendable {
     }
 
     private func store(_ batch: StoredBatch, _ reply: ReplyAddress) {
-        host.background.run("keep a batch", on: loop) { [self] in
-            do {
-                try await log.store(batch)
+        log.store(batch, from: loop) { [self] failure in
+            switch failure {
+            case nil:
                 messages.renewClock()
                 messages.trace(of: reply)?.add("Storing the batch in the batchlog")
                 messages.beginReply(reply)?.end()
-            } catch ReplicaError.truncated(let stamp) {
+            case .truncated(let stamp)?:
                 guard let link = messages.beginReply(reply) else { return }
                 link.output.write(stamp)
                 link.end()
-            } catch {
-                messages.fail(reply, code: ReplicaError.reason(error).rawValue, reason: "\(error)")
+            case let error?: messages.fail(reply, code: ReplicaError.reason(error).rawValue, reason: "\(error)")
             }
         }
     }

@@ -35,23 +35,34 @@ package final class PartitionWrites: Sendable {
         _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind,
         ticket: WriteTicket = WriteTicket(.client), timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
     ) async -> [CoordinationFailure?] {
-        let errors: [(any Error)?] = await withUnsafeContinuation { waiter in
-            WriteFanOut.run(writes.map(\.token), on: node) { [writers] index, shard, observer in
-                let (write, writer): (PartitionWrite, WriteCoordinator) = (writes[index], writers[shard])
-                let plan: ReplicaPlan = try writer.view.plan(for: write.replication, write.token)
-                let table: TableStore? = UUID(write.mutation.span.bytes).flatMap { writer.replica.store.table($0) }
-                if !plan.isLocalOnly { writer.view.messages.renewClock() }
-                try writer.write(
-                    write.mutation.span.bytes, to: table, plan, level, kind, ticket: ticket,
-                    timeoutMilliseconds: timeoutMilliseconds, observer: observer, tag: UInt64(index), trace: trace)
-            } completion: {
+        await withUnsafeContinuation { waiter in
+            write(writes, level, kind, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace) {
                 waiter.resume(returning: $0)
             }
         }
-        return errors.map { error in
-            error.map {
-                $0 as? CoordinationFailure ?? .writeFailed(kind, level, received: 0, required: 1, failures: [:])
-            }
+    }
+
+    /// The same without a task. The completion runs on any loop, possibly before this returns.
+    func write(
+        _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind, ticket: WriteTicket,
+        timeoutMilliseconds: UInt32,
+        trace: RequestTrace?, _ completion: @escaping @Sendable ([CoordinationFailure?]) -> Void
+    ) {
+        WriteFanOut.run(writes.map(\.token), on: node) { [writers] index, shard, observer in
+            let (write, writer): (PartitionWrite, WriteCoordinator) = (writes[index], writers[shard])
+            let plan: ReplicaPlan = try writer.view.plan(for: write.replication, write.token)
+            let table: TableStore? = UUID(write.mutation.span.bytes).flatMap { writer.replica.store.table($0) }
+            if !plan.isLocalOnly { writer.view.messages.renewClock() }
+            try writer.write(
+                write.mutation.span.bytes, to: table, plan, level, kind, ticket: ticket,
+                timeoutMilliseconds: timeoutMilliseconds, observer: observer, tag: UInt64(index), trace: trace)
+        } completion: { errors in
+            completion(
+                errors.map { error in
+                    error.map {
+                        $0 as? CoordinationFailure ?? .writeFailed(kind, level, received: 0, required: 1, failures: [:])
+                    }
+                })
         }
     }
 }

@@ -132,7 +132,7 @@ package struct PrepareResponse: Sendable, Hashable {
         }
     }
 
-    package init(decoding bytes: RawSpan) throws(DecodingError) {
+    package init(decoding bytes: RawSpan, _ cache: ProposalCache? = nil) throws(DecodingError) {
         var reader = ByteReader(bytes)
         guard try reader.readUInt8() == 1 else {
             let ballot = try Ballot(from: &reader)
@@ -142,8 +142,8 @@ package struct PrepareResponse: Sendable, Hashable {
         }
         let flags: UInt8 = try reader.readUInt8()
         guard flags & ~31 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a promise") }
-        let accepted: PaxosProposal? = flags & 1 != 0 ? try PaxosProposal(from: &reader) : nil
-        let committed: PaxosProposal? = flags & 2 != 0 ? try PaxosProposal(from: &reader) : nil
+        let accepted: PaxosProposal? = flags & 1 != 0 ? try PaxosProposal(from: &reader, cache) : nil
+        let committed: PaxosProposal? = flags & 2 != 0 ? try PaxosProposal(from: &reader, cache) : nil
         self.promise = .promised(accepted: accepted, committed: committed)
         self.firstTimestamp = flags & 8 != 0 ? try reader.readInt64() : nil
         self.wasQuiet = flags & 16 != 0
@@ -187,19 +187,17 @@ package struct PaxosPropose: Sendable, Hashable {
         if let truncation { writer.write(truncation) }
     }
 
-    package init(decoding bytes: RawSpan) throws(DecodingError) {
+    package init(decoding bytes: RawSpan, _ cache: ProposalCache? = nil) throws(DecodingError) {
         var reader = ByteReader(bytes)
         self.placement = try PlacementStamp(from: &reader)
         (self.table, self.key) = try reader.readPartition()
         let hasDecision: Bool = try reader.readUInt8() != 0
-        self.proposal = try PaxosProposal(from: &reader)
-        self.decision = hasDecision ? try PaxosProposal(from: &reader) : nil
+        self.proposal = try PaxosProposal(from: &reader, cache)
+        self.decision = hasDecision ? try PaxosProposal(from: &reader, cache) : nil
         self.truncation = reader.remaining == 8 ? try reader.readInt64() : nil
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a proposal") }
-        for value in [proposal, decision] {
-            guard let value, !value.isEmpty else { continue }
-            try value.check(isFor: table, key)
-        }
+        try proposal.check(isFor: table, key)
+        try decision?.check(isFor: table, key)
     }
 }
 
@@ -246,10 +244,10 @@ package struct PaxosCommitMessage: Sendable, Hashable {
         if let truncation { writer.write(truncation) } else if isSettlement { writer.write(UInt8(1)) }
     }
 
-    package init(decoding bytes: RawSpan) throws(DecodingError) {
+    package init(decoding bytes: RawSpan, _ cache: ProposalCache? = nil) throws(DecodingError) {
         var reader = ByteReader(bytes)
         (self.table, self.key) = try reader.readPartition()
-        self.decision = try PaxosProposal(from: &reader)
+        self.decision = try PaxosProposal(from: &reader, cache)
         self.truncation = reader.remaining == 8 ? try reader.readInt64() : nil
         if decision.isEmpty, reader.remaining == 1 { self.isSettlement = try reader.readUInt8() == 1 }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a decision") }
@@ -264,7 +262,8 @@ extension PaxosProposal {
         let bytes: RawSpan = mutation.span.bytes
         try MutationReader.validate(bytes)
         let reader = try MutationReader(bytes)
-        guard reader.table == table, reader.token == Token(ofKey: key.span.bytes), [UInt8](copying: reader.key) == key
+        guard reader.table == table, reader.token == Token(ofKey: key.span.bytes),
+            key.withUnsafeBytes({ ByteOrder.compare($0, reader.key.unsafeBytes) == 0 })
         else { throw .invalid(offset: 0, what: "the value and the ballot are for different partitions") }
     }
 }

@@ -128,9 +128,9 @@ package struct PaxosProposal: Hashable, Sendable {
         try self.init(decoding: bytes.span.bytes)
     }
 
-    init(decoding bytes: RawSpan) throws(DecodingError) {
+    init(decoding bytes: RawSpan, _ cache: ProposalCache? = nil) throws(DecodingError) {
         var reader = ByteReader(bytes)
-        try self.init(from: &reader)
+        try self.init(from: &reader, cache)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a proposal") }
     }
 }

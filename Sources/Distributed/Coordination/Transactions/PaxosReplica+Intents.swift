@@ -63,7 +63,7 @@ extension PaxosReplica {
     func recordSettlement(_ message: PaxosCommitMessage) {
         let origin: Ballot = message.decision.origin
         openIntents.remove(origin)
-        guard let store = shard.store.table(table.id), shard.store.table(message.table) != nil else { return }
+        guard let store = try? stateStore(), shard.store.table(message.table) != nil else { return }
         let lifetime: PaxosTable.Lifetime = PaxosTable.Lifetime(
             now: shard.trustedSeconds, graceSeconds: graceSeconds(of: message.table, message.key))
         guard let clustering = try? clustering(of: message.table) else { return }

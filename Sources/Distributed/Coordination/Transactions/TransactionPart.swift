@@ -109,7 +109,11 @@ final class TransactionPart: @unchecked Sendable {
         state.truncation = paxos.replica.shard.admission.truncations?.finished(partition.table) ?? 0
         state.incarnation = paxos.replica.incarnation(of: partition.table)
         let resume: Completion<PrepareRound?> = { [self, state] result in
-            do { try read(under: try result.get(), state) } catch { state.completion(.failure(error)) }
+            do { try read(under: try result.get(), state) } catch {
+                // `end` releases the ballot.
+                if !isShared { round = run.proposer.promises }
+                state.completion(.failure(error))
+            }
         }
         if isShared { readShared(run.request.read, resume) } else { promises(for: .clear, resume) }
     }

@@ -79,12 +79,25 @@ final class TransactionResolver: Sendable {
         _ start: @escaping @Sendable (Element, PaxosCoordinator, @escaping TransactionPart.Completion<Value>) -> Void
     ) async throws -> [Value] {
         if elements.isEmpty { return [] }
-        let results: [Result<Value, any Error>?] = await withUnsafeContinuation { waiter in
-            let gathering: Gathering<Value> = Gathering(count: elements.count, waiter)
+        // Each slot has one writer, and the countdown orders the writes before the reads.
+        nonisolated(unsafe) let results: UnsafeMutableBufferPointer<Result<Value, any Error>?> = .allocate(
+            capacity: elements.count)
+        results.initialize(repeating: nil)
+        defer { results.deinitialize().deallocate() }
+        await withUnsafeContinuation { (waiter: UnsafeContinuation<Void, Never>) in
+            let countdown: Countdown = Countdown(from: elements.count, waiter)
             for (index, element) in elements.enumerated() {
                 let paxos: PaxosCoordinator = shard(of: token(element))
-                let job: @Sendable () -> Void = { start(element, paxos) { gathering.add($0, at: index) } }
-                if paxos.loop.isCurrent { job() } else { paxos.loop.execute(job) }
+                let completion: TransactionPart.Completion<Value> = { result in
+                    invariant(results[index] == nil, "each part reports once")
+                    results[index] = result
+                    countdown.decrement()
+                }
+                if paxos.loop.isCurrent {
+                    start(element, paxos, completion)
+                } else {
+                    paxos.loop.execute { start(element, paxos, completion) }
+                }
             }
         }
         return try results.compactMap { try $0?.get() }
@@ -203,25 +216,17 @@ final class TransactionResolver: Sendable {
     }
 }
 
-/// Collects results from several loops, and resumes a task with the last.
-private final class Gathering<Value: Sendable>: Sendable {
-    typealias Results = [Result<Value, any Error>?]
+/// Resumes a task when work on several loops has ended.
+private final class Countdown: Sendable {
+    private let remaining: Atomic<Int>
+    private let waiter: UnsafeContinuation<Void, Never>
 
-    private let state: Mutex<(results: Results, missingCount: Int)>
-    private let waiter: UnsafeContinuation<Results, Never>
-
-    init(count: Int, _ waiter: UnsafeContinuation<Results, Never>) {
-        state = Mutex((Array(repeating: nil, count: count), count))
+    init(from count: Int, _ waiter: UnsafeContinuation<Void, Never>) {
+        remaining = Atomic(count)
         self.waiter = waiter
     }
 
-    func add(_ result: Result<Value, any Error>, at index: Int) {
-        let all: Results? = state.withLock { state in
-            invariant(state.results[index] == nil, "each part reports once")
-            state.results[index] = result
-            state.missingCount -= 1
-            return state.missingCount == 0 ? state.results : nil
-        }
-        if let all { waiter.resume(returning: all) }
+    func decrement() {
+        if remaining.subtract(1, ordering: .acquiringAndReleasing).newValue == 0 { waiter.resume() }
     }
 }

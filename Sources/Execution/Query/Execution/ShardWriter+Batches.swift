@@ -13,15 +13,33 @@ extension ShardWriter {
         _ trace: RequestTrace?
     ) async throws {
         let writes: [PartitionWrite] = try await encoded(workItems, level, deadline, trace)
-        let limit: Int = store.log.mutationLimit
-        // The batch log stores the batch as one mutation.
-        let byteCount: Int = writes.reduce(0) { $0 + $1.mutation.count }
-        guard byteCount <= limit else { throw StorageError.tooLarge(byteCount: byteCount, limit: limit) }
+        try checkBatchlogSize(of: writes)
         do {
             try await coordination.batches.write(
                 writes, level, ticket: ticket, timeoutMilliseconds: max(1, deadline.remainingMilliseconds(host.time)),
                 trace: trace)
         } catch { throw coordination.view.translated(error) }
+    }
+
+    /// The same without a task, for a batch that the hot path has encoded.
+    ///
+    /// - Parameter completion: not called after an error, and otherwise possibly before this returns.
+    func writeLogged(
+        encoded workItems: [PartitionWork], _ level: Consistency, _ ticket: WriteTicket, timeoutMilliseconds: UInt32,
+        _ completion: @escaping (CoordinationFailure?) -> Void
+    ) throws {
+        var writes: [PartitionWrite] = []
+        writes.reserveCapacity(workItems.count)
+        for index in workItems.indices { try add(workItems[index].mutation ?? [], of: workItems[index], to: &writes) }
+        try checkBatchlogSize(of: writes)
+        coordination.batches.write(
+            writes, level, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: nil, completion)
+    }
+
+    /// The batch log stores a batch as one mutation.
+    private func checkBatchlogSize(of writes: [PartitionWrite]) throws(StorageError) {
+        let (byteCount, limit): (Int, Int) = (writes.reduce(0) { $0 + $1.mutation.count }, store.log.mutationLimit)
+        guard byteCount <= limit else { throw .tooLarge(byteCount: byteCount, limit: limit) }
     }
 
     /// Encodes a batch's mutations. Those that need a read-before-write are encoded on their partition's shard.

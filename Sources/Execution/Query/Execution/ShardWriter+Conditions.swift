@@ -184,6 +184,14 @@ extension ShardWriter {
 
 extension StoredPartition {
     init(_ pages: [MergedPage]) throws {
+        // A replica has left out what its own deletions cover, so one page needs no merge.
+        if pages.count == 1, pages[0].pages.count == 1, pages[0].covered == nil,
+            case let fragments = pages[0].pages[0].fragments, fragments.count > 4
+        {
+            var reader: ByteReader = ByteReader(fragments.span.bytes)
+            try self.init(try reader.readBytes(Int(try reader.readUInt32())))
+            return
+        }
         self.init()
         // Pages are in memory, so their cursors never block.
         for page in pages { _ = try consume(page.cursor(isReversed: false)) }

@@ -46,6 +46,7 @@ extension HotPath {
         if case let shard = slices.shard(of: token), shard != index { return .elsewhere(shard) }
         // This trial finds the values that the general path must report or convert.
         guard conditionalCount < HotPath.conditionalLimit, statement.store.readReservation == 0,
+            !statement.store.hasLargeRows, store.reads.coordinators.hasSmallSlot(),
             !statement.store.writeStages.contains(.feed), !dataClock.needsSlowPath,
             let times = try times(statement, token, request.parameters.timestamp),
             try encodeMutation(statement, token, times)
@@ -54,7 +55,7 @@ extension HotPath {
         let read: ReadCommand = ReadCommand(
             partitions: .one(token: token, key: key), slices: [.row(buffers.clustering.array())])
         let paxosRequest: PaxosRequest = PaxosRequest(
-            key: key, plan: statement.ring.plan(of: token), serial: serial, commit: level,
+            key: key, token: token, plan: statement.ring.plan(of: token), serial: serial, commit: level,
             read: statement.table.pageRequest(read, nowSeconds: times.nowSeconds, rowLimit: StoredPartition.rowLimit),
             timeouts: configuration.timeouts.paxos(requested: nil))
         conditionalCount += 1

@@ -84,6 +84,9 @@ public final class FastStatement {
             let store = executor.store.table(table.definition.id),
             let placed = try? executor.placements.entry(of: table)
         else { return nil }
+        // Another shard may pass on a statement that it has planned before a column was dropped. Paxos checks a mutation
+        // only against later schemas than this shard's.
+        if write?.condition != nil, table.definition.columns != store.definition.columns { return nil }
         (self.prepared, self.table, self.store, self.read, self.write) = (prepared, table, store, read, write)
         (self.isRead, self.isConditional) = (read != nil, write?.condition != nil)
         self.slot = executor.requests.slot(of: table.definition.id)

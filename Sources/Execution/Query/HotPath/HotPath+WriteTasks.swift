@@ -5,7 +5,7 @@ import Environment
 import Primitives
 import Storage
 
-/// Writes that the hot path has encoded, and that need a task because they wait for a read, a lock or the batchlog.
+/// Writes that the hot path has encoded, and that need a task because they wait for a read or a lock.
 extension HotPath {
     /// Continues the write whose mutation is in the buffer, for a table with counters or views.
     @inline(never)
@@ -39,21 +39,29 @@ extension HotPath {
         }
     }
 
-    func startWriteTask(
+    private func startWriteTask(
         byteCount: Int, _ observer: any FastObserver, _ tag: UInt64,
         _ write: @escaping @Sendable () async throws -> Void
     ) -> FastOutcome {
         // The task runs on the loop to which the observer is confined.
         nonisolated(unsafe) let observer: any FastObserver = observer
-        observer.holds(byteCount: byteCount)
-        writeTaskCount += 1
+        beginWriteTask(byteCount: byteCount, observer)
         host.background.run("write", on: loop) { [self] in
             var failure: (any Error)?
             do { try await write() } catch { failure = error }
-            writeTaskCount -= 1
-            observer.holds(byteCount: -byteCount)
-            observer.coordinatedWriteEnded(tag, failure)
+            endWriteTask(byteCount: byteCount, observer, tag, failure)
         }
         return .pending
+    }
+
+    func beginWriteTask(byteCount: Int, _ observer: any FastObserver) {
+        observer.holds(byteCount: byteCount)
+        writeTaskCount += 1
+    }
+
+    func endWriteTask(byteCount: Int, _ observer: any FastObserver, _ tag: UInt64, _ failure: (any Error)?) {
+        writeTaskCount -= 1
+        observer.holds(byteCount: -byteCount)
+        observer.coordinatedWriteEnded(tag, failure)
     }
 }

@@ -28,7 +28,7 @@ public final class HotPath: @unchecked Sendable {
     var latestTimestamps = InlineArray<64, Int64>(repeating: 0)
     /// Decides whether to split the next batch.
     var batchSplits = PageForecast()
-    /// The number of writes that continue as tasks.
+    /// The number of writes that continue as tasks, and of logged batches.
     package internal(set) var writeTaskCount: Int = 0
     /// The number of conditional writes that are being decided.
     var conditionalCount: Int = 0

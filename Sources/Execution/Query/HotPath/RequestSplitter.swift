@@ -202,11 +202,17 @@ package struct RequestSplitter {
         var ticket: WriteTicket = WriteTicket(.client, schemaEpoch: write.batch.schemaEpoch)
         if write.isLogged, let memory = write.memory {
             if executor.coordination.writes.gate(for: write.level).mustWait { return .noRoom }
-            let deadline: Deadline = request.deadline ?? Deadline(executor.configuration.timeouts.write, executor.time)
-            return hotPath.startWriteTask(byteCount: write.byteCount, observer, tag) { [executor, ticket] in
-                defer { executor.writer.noteEnd(of: memory.charge) }
-                try await executor.writer.writeLogged(write.batch.workItems, write.level, ticket, deadline, nil)
+            let ended: (CoordinationFailure?) -> Void = { [executor, byteCount = write.byteCount] failure in
+                executor.writer.noteEnd(of: memory.charge)
+                executor.hotPath.endWriteTask(byteCount: byteCount, observer, tag, failure)
             }
+            hotPath.beginWriteTask(byteCount: write.byteCount, observer)
+            do {
+                try executor.writer.writeLogged(
+                    encoded: write.batch.workItems, write.level, ticket,
+                    timeoutMilliseconds: max(1, hotPath.writeMilliseconds(for: request)), ended)
+            } catch { hotPath.endWriteTask(byteCount: write.byteCount, observer, tag, error) }
+            return .pending
         }
         let compiled: CompiledTable = write.batch.workItems[part].table
         let plan: ReplicaPlan = try executor.placements.replicaPlan(of: compiled, write.batch.workItems[part].token)

@@ -104,7 +104,9 @@ struct TransactionPartition {
     ) throws -> (mutation: [UInt8], executed: [ModificationExecution]) {
         var branchWork: PartitionWork = work(of: steps)
         var timestamp: Int64 = minimumTimestamp
-        for branch in Set(steps.map(\.write.branch)) {
+        var branches: [Int?] = []
+        for step in steps where !branches.contains(step.write.branch) { branches.append(step.write.branch) }
+        for branch in branches {
             timestamp = max(timestamp, try times(of: branch).time(after: pages, of: branchWork))
         }
         var (current, written): (StoredPartition, StoredPartition) = (existing, StoredPartition())
@@ -120,6 +122,7 @@ struct TransactionPartition {
             timestamp += TransactionPartition.microsecondsPerStep
             let mutation: [UInt8] = try stepWork.evaluated(after: current)
             if mutation.isEmpty { continue }
+            if steps.count == 1, !table.hasChangeImages { return (mutation, branchWork.steps) }
             let change: StoredPartition = try StoredPartition(mutation.span.bytes)
             try step.execution.bindings.meter.add(TransactionPartition.mergeCost(of: change, into: current))
             try written.merge(change)

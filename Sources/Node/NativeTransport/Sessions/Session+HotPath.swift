@@ -99,7 +99,7 @@ extension Session: DurabilityWaiter, ConditionalObserver {
         var isPlain: Bool = statement.isPlain && !executor.hasGuardrails && !sessions.auditsRequests
         // The general path reports missing permissions and overload.
         if let login = loginState.login {
-            if !login.permits(statement.prepared) || statement.isRead && login.hasLowPriority { return false }
+            if !login.permits(statement.prepared) || login.hasLowPriority && statement.kind != .write { return false }
             if statement.hasMasks || login.serviceLevel.timeoutMilliseconds != nil { isPlain = false }
         }
         if inFlight.mustShed || statement.isRead && statement.needsWarning { return false }

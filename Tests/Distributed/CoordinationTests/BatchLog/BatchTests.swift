@@ -160,10 +160,12 @@ import Testing
             let batch = StoredBatch(
                 id: .timeBased(timestamp: 1, low: 1), mutations: [ReplicaWorld.mutation("a", "x", at: 1)],
                 schemaEpoch: 99)
-            await #expect(throws: ReplicaError.schemaBehind(99)) { try await node.batchLog.store(batch) }
+            await #expect(throws: ReplicaError.schemaBehind(99)) {
+                try await node.batchLog.store(batch, from: node.host.loops[0])
+            }
             #expect(node.batchLog.batchCount == 0)
             for shard in node.replica.shards { shard.reachSchema(epoch: 99) }
-            try await node.batchLog.store(batch)
+            try await node.batchLog.store(batch, from: node.host.loops[0])
             #expect(node.batchLog.batchCount == 1)
         }
     }
@@ -279,5 +281,13 @@ import Testing
             let allowed: [Set<String>] = isAcknowledged.withLock { $0 } ? [["new"]] : [["old"], ["new"]]
             #expect(allowed.contains(seen), "seed \(seed)")
         }
+    }
+}
+
+extension BatchLog {
+    fileprivate func store(_ batch: StoredBatch, from loop: any Loop) async throws {
+        let failure = await withUnsafeContinuation { waiter in store(batch, from: loop) { waiter.resume(returning: $0) }
+        }
+        if let failure { throw failure }
     }
 }

@@ -6,6 +6,23 @@ import Testing
 
 /// Ballots, proposals and messages as bytes.
 @Suite struct PaxosCodingTests {
+    /// All of these share a ballot, and so a slot.
+    @Test func theCacheReturnsOnlyWhatTheBytesSay() throws {
+        let plain = PaxosProposal(ballot: Ballot(microseconds: 5, tie: 7), mutation: [1, 2, 3])
+        var intent = plain
+        intent.transaction = TransactionRecord(
+            participants: [.init(table: UUID(high: 1, low: 2), incarnation: 3, key: [4], origin: plain.ballot)],
+            schemaEpoch: 1, datacenter: "dc1")
+        let other = PaxosProposal(ballot: plain.ballot, mutation: [1, 2, 4])
+        let cache = ProposalCache()
+        for value in [plain, plain, other, intent, intent, plain.withoutMutation, plain] {
+            let bytes = value.encoded + [9]
+            var reader = ByteReader(bytes.span.bytes)
+            let (decoded, remaining) = (try cache.decode(from: &reader), reader.remaining)
+            #expect(decoded == value && remaining == 1 && value.encodedByteCount == bytes.count - 1)
+        }
+    }
+
     private static let key: [UInt8] = Array("a".utf8)
     private static let mutation: [UInt8] = ReplicaWorld.mutation("a", "x", at: 7)
 

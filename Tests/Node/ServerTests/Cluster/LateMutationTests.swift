@@ -120,7 +120,10 @@ import Testing
             let files = try await repair(nodes)
             let batch = StoredBatch(
                 id: UUID(high: 0x1000, low: 1), mutations: try [1, 2].map { insert($0, try table(nodes)) })
-            try await nodes[batchlogNode].perform { try await $0.services.coordination.batchLog.store(batch) }
+            try await nodes[batchlogNode].perform {
+                try await $0.services.coordination.batchLog.store(
+                    batch, from: $0.services.coordination.services.host.loops[0])
+            }
             try await purgeAndLose(files, nodes)
             #expect(try await nodes.count(at: 1, .nodeLocal) == 1)
         }
@@ -139,5 +142,13 @@ import Testing
         mutation.beginRanges(&output)
         mutation.finish(&output)
         return output.array()
+    }
+}
+
+extension BatchLog {
+    fileprivate func store(_ batch: StoredBatch, from loop: any Loop) async throws {
+        let failure = await withUnsafeContinuation { waiter in store(batch, from: loop) { waiter.resume(returning: $0) }
+        }
+        if let failure { throw failure }
     }
 }

@@ -37,6 +37,8 @@ class AcceptorStep: DurabilityWaiter, @unchecked Sendable {
     final var sender: (reply: ReplyAddress, byteCount: Int)?
     private var next: Phase = .place
     private var isWaiting: Bool = false
+    /// Whether other work has run on the loop since the step began.
+    final private(set) var hasWaited: Bool = false
     private var exclusion: Exclusion = .none
     private var completion: ((AcceptorStep) -> Void)?
 
@@ -86,7 +88,7 @@ class AcceptorStep: DurabilityWaiter, @unchecked Sendable {
 
     private func beginWait() {
         invariant(!isWaiting, "a phase waits at most once")
-        isWaiting = true
+        (isWaiting, hasWaited) = (true, true)
         guard exclusion == .inline else { return }
         let isFree: Bool = replica.locks.enterIfFree(token)
         invariant(isFree, "nothing takes a partition's lock while a step runs inline")

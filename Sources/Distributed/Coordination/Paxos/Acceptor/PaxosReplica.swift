@@ -37,6 +37,8 @@ package final class PaxosReplica: @unchecked Sendable {
     var outcomeRetentionSeconds: Int?
     // Kept between messages, so that a warm one does not allocate them.
     var pageWriter: PageWriter?
+    let proposals: ProposalCache = ProposalCache()
+    private var lastStateStore: TableStore?
     private var scratch = ByteWriter(capacity: 256)
     private var mutation = ByteWriter(capacity: 1_024)
     private var lastClustering: (stateID: UUID, key: [UInt8])?
@@ -115,6 +117,14 @@ package final class PaxosReplica: @unchecked Sendable {
     }
 
     // MARK: Reading the state
+
+    /// `ShardStore` remembers only the last table that was looked up, and a message alternates between two.
+    func stateStore() throws(ReplicaError) -> TableStore {
+        if let lastStateStore, !lastStateStore.isDropped { return lastStateStore }
+        guard let store = shard.store.table(table.id) else { throw .unknownTable(table.id) }
+        lastStateStore = store
+        return store
+    }
 
     /// Loads a partition's state under its lock. First applies the rows of a decision that only another node has recorded.
     ///
@@ -195,14 +205,15 @@ package final class PaxosReplica: @unchecked Sendable {
     private func findRow(_ key: [UInt8], _ token: Token, _ clustering: [UInt8], into stored: inout PaxosTable.Stored)
         throws(ReplicaError) -> Bool
     {
-        guard let store = shard.store.table(table.id) else { throw .unknownTable(table.id) }
+        let store: TableStore = try stateStore()
         do {
             switch try store.readRow(
                 token: token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil, scratch: &scratch)
             {
             case .needsCursor: return false
             case .none: stored = PaxosTable.Stored()
-            case .row(let row): stored = try table.read(unsafe RawSpan(_unsafeBytes: row), now: shard.trustedSeconds)
+            case .row(let row):
+                stored = try table.read(unsafe RawSpan(_unsafeBytes: row), now: shard.trustedSeconds, proposals)
             }
             return true
         } catch { throw PaxosReplica.failure(error) }
@@ -213,7 +224,7 @@ package final class PaxosReplica: @unchecked Sendable {
     {
         var stored: PaxosTable.Stored = PaxosTable.Stored()
         if try findRow(key, token, clustering, into: &stored) { return stored }
-        guard let store = shard.store.table(table.id) else { throw .unknownTable(table.id) }
+        let store: TableStore = try stateStore()
         let now: Int64 = shard.trustedSeconds
         let cursor: ReadCursor = store.cursor(
             ReadCommand(partitions: .one(token: token, key: key), slices: [.row(clustering)]))
@@ -243,7 +254,7 @@ package final class PaxosReplica: @unchecked Sendable {
         var change: PaxosTable.Change = PaxosTable.Change(from: stored.state, to: state)
         // The response depends on the stored state, which may not be durable yet.
         if change.isEmpty, !renewsReceipt { return .written(shard.store.log.lastPosition) }
-        guard let store = shard.store.table(self.table.id) else { throw .unknownTable(self.table.id) }
+        let store: TableStore = try stateStore()
         // The next truncation must come after this state, even if the ballot's clock is ahead.
         shard.admission.view.clock.observe(state.floor.microseconds)
         if change.accepted { trackIntent(state.accepted) }
@@ -272,7 +283,7 @@ package final class PaxosReplica: @unchecked Sendable {
 
     /// Writes mutations of the Paxos table in order. Returns a commit log position that covers them.
     func writeWhenAdmitted(_ mutations: [[UInt8]]) async throws(ReplicaError) -> LogPosition {
-        guard let store = shard.store.table(table.id) else { throw .unknownTable(table.id) }
+        let store: TableStore = try stateStore()
         var position: LogPosition = .start
         for bytes in mutations { position = try await shard.applyWhenAdmitted(bytes, to: store, WriteTicket(.paxos)) }
         return position

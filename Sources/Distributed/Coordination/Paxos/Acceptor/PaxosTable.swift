@@ -88,7 +88,7 @@ package struct PaxosTable: Sendable {
     }
 
     /// Decodes a row, ignoring expired cells.
-    package func read(_ row: RawSpan, now: Int64) throws(DecodingError) -> Stored {
+    package func read(_ row: RawSpan, now: Int64, _ cache: ProposalCache? = nil) throws(DecodingError) -> Stored {
         var stored = Stored()
         var reader = try RowReader(row)
         while let cell = try reader.next() {
@@ -102,9 +102,9 @@ package struct PaxosTable: Sendable {
                 }
                 stored.state.promised = ballot
             case accepted:
-                stored.state.accepted = try PaxosProposal(decoding: value)
+                stored.state.accepted = try PaxosProposal(decoding: value, cache)
                 stored.acceptedAtSeconds = cell.ttl == 0 ? now : cell.seconds &- Int64(cell.ttl)
-            case committed: stored.state.committed = try PaxosProposal(decoding: value)
+            case committed: stored.state.committed = try PaxosProposal(decoding: value, cache)
             case receipt:
                 var bytes = ByteReader(value)
                 stored.receipt = try bytes.readUInt32()

@@ -15,6 +15,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     private let loop: any Loop
     private let node: NodeReplica
     private let replicas: [PaxosReplica]
+    private let proposals: ProposalCache
     private let relay: MutationRelay
     private var inFlightCount = 0
     private var inFlightByteCount = 0
@@ -30,6 +31,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         self.loop = host.loops[index]
         self.node = node
         self.replicas = replicas
+        self.proposals = replicas[index].proposals
         self.relay = MutationRelay(messages, host.time)
     }
 
@@ -91,11 +93,11 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
             let token: Token = message.token
             return PrepareStep(message, token, until: reply.deadlineNanoseconds, on: replica(of: token))
         case .paxosPropose:
-            let message: PaxosPropose = try PaxosPropose(decoding: body)
+            let message: PaxosPropose = try PaxosPropose(decoding: body, proposals)
             let token: Token = message.token
             return ProposeStep(message, token, on: replica(of: token))
         case .paxosCommit:
-            let message: PaxosCommitMessage = try PaxosCommitMessage(decoding: body)
+            let message: PaxosCommitMessage = try PaxosCommitMessage(decoding: body, proposals)
             let token: Token = message.token
             // The request has passed this fence, so it was planned by this placement or a later one.
             return CommitStep(message, token, plannedAt: messages.requiredEpoch, on: replica(of: token))

@@ -46,11 +46,12 @@ package struct PaxosRequest {
     package var usesCommitTime: Bool = false
 
     package init(
-        key: [UInt8], plan: ReplicaPlan, serial: Consistency, commit: Consistency, read: PageRequest,
+        key: [UInt8], token: Token? = nil, plan: ReplicaPlan, serial: Consistency, commit: Consistency,
+        read: PageRequest,
         isOnePage: Bool = false, timeouts: PaxosTimeouts, trace: RequestTrace? = nil
     ) {
         self.key = key
-        self.token = Token(ofKey: key.span.bytes)
+        self.token = token ?? Token(ofKey: key.span.bytes)
         self.plan = plan
         self.serial = serial
         self.commit = commit

@@ -64,9 +64,9 @@ package struct PrepareRound: Sendable {
     /// A read without a ballot stops at the first rejection, since the others may be slow and a ballot would succeed.
     package var isOver: Bool { isPromised || isLost || ballot.isNone && hasRefusal }
 
-    package mutating func replied(_ position: Int, _ body: RawSpan) {
+    package mutating func replied(_ position: Int, _ body: RawSpan, _ cache: ProposalCache? = nil) {
         do throws(DecodingError) {
-            let response = try PrepareResponse(decoding: body)
+            let response = try PrepareResponse(decoding: body, cache)
             record(response, of: position)
         } catch {
             failedPositions |= bit(position)

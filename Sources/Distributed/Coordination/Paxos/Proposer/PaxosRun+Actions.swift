@@ -168,8 +168,8 @@ extension PaxosRun {
     }
 
     private func propose(_ value: PaxosProposal) throws -> Proposer.Event? {
-        if value.origin != value.ballot {
-            trace?.add("Finishing incomplete Paxos round of ballot \(value.origin.uuid)")
+        if let trace, caller != nil, let found = promises.unfinished, found.origin == value.origin {
+            trace.add("Finishing incomplete Paxos round with ballot \(found.ballot.uuid)")
         }
         return try afterCatchUp(value) { run, value, catchUp in
             guard let value, case .attach(let last) = catchUp else {
@@ -223,15 +223,23 @@ extension PaxosRun {
     }
 
     private func commitInBackground(_ value: PaxosProposal) -> Proposer.Event? {
-        guard paxos.mayBeSuperseded(value, self) else {
-            paxos.startCommit(value, self)
-            return .resumed
-        }
+        guard paxos.mayBeSuperseded(value, self) else { return resume(after: paxos.startCommit(value, self)) }
         return wait("check a late commit") { [self] in
             // After an error, the next ballot finds the value again.
-            if (try? await paxos.isSuperseded(value, self)) == false { paxos.startCommit(value, self) }
-            return .resumed
+            guard (try? await paxos.isSuperseded(value, self)) == false else { return .resumed }
+            return resume(after: paxos.startCommit(value, self))
         }
+    }
+
+    /// The next ballot must not follow inline, or a request could keep its loop for itself:
+    ///
+    /// 1. The local replica is the whole quorum, and answers without waiting for the commit log.
+    /// 2. It accepts the unfinished value again, but refuses its rows because the disk is full.
+    /// 3. The next ballot finds the same value.
+    private func resume(after commit: PaxosCommit) -> Proposer.Event? {
+        if commit.failure != nil { return pause(isContended: false) }
+        paxos.loop.execute { [self] in advance { .resumed } }
+        return nil
     }
 
     private func commitUnlessSuperseded(_ value: PaxosProposal) throws -> Proposer.Event? {

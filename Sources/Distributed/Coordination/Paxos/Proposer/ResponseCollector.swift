@@ -97,11 +97,13 @@ struct RoundTargets {
 
 final class PrepareCollector: ResponseCollector, @unchecked Sendable {
     private(set) var round: PrepareRound
+    private let proposals: ProposalCache
     private let targets: RoundTargets
     private let trace: RequestTrace?
 
     init(_ round: PrepareRound, _ targets: RoundTargets, for run: PaxosRun) {
         (self.round, self.targets, trace) = (round, targets, run.trace)
+        proposals = run.paxos.replica.proposals
         super.init(on: run.paxos.loop, roundTime: run.roundTime)
     }
 
@@ -109,7 +111,7 @@ final class PrepareCollector: ResponseCollector, @unchecked Sendable {
         round.isOver || round.hasRefusal && round.isLost(without: targets.laggards(under: round.rule))
     }
     override var hasRefusal: Bool { round.hasRefusal }
-    override func record(_ position: Int, _ body: RawSpan) { round.replied(position, body) }
+    override func record(_ position: Int, _ body: RawSpan) { round.replied(position, body, proposals) }
     override func record(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) {
         round.failed(position, node, reason)
     }
