@@ -59,11 +59,12 @@ extension PageWriter: RowConsumer {
 
     /// A part is a copy of its partition, which is then hashed and projected in order.
     package func makePart() -> any RowConsumer {
-        let part: PageWriter = PageWriter(
-            PageRequest(
-                table: request.table, command: request.command, nowSeconds: request.nowSeconds,
-                graceStart: request.graceStart, rowLimit: request.rowLimit,
-                byteLimit: min(freeByteCount, internalLimit(64 << 10, small: 200))))
+        var own: PageRequest = PageRequest(
+            table: request.table, command: request.command, nowSeconds: request.nowSeconds,
+            graceStart: request.graceStart,
+            rowLimit: request.rowLimit, byteLimit: min(freeByteCount, internalLimit(64 << 10, small: 200)))
+        own.partitionRowLimit = request.partitionRowLimit
+        let part: PageWriter = PageWriter(own)
         (part.admission, part.trace) = (admission, trace)
         return part
     }

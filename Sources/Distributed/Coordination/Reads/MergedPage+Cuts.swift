@@ -29,6 +29,24 @@ extension MergedPage {
         return cuts
     }
 
+    /// Takes the partitions with these keys from another read instead. That read must have no others before `covered`.
+    package mutating func replace(_ keys: Set<[UInt8]>, with other: MergedPage) throws(StorageError) {
+        for index in pages.indices {
+            let fragments: [UInt8] = exchange(&pages[index].fragments, with: [])
+            do throws(DecodingError) {
+                var reader: ByteReader = ByteReader(fragments.span.bytes)
+                while !reader.isAtEnd {
+                    let start: Int = reader.offset
+                    let fragment: MutationReader = try MutationReader(
+                        try reader.readBytes(Int(try reader.readUInt32())))
+                    if keys.contains([UInt8](copying: fragment.key)) { continue }
+                    pages[index].fragments += fragments[start..<reader.offset]
+                }
+            } catch { throw .decoding(error) }
+        }
+        pages += other.pages
+    }
+
     /// Returns a fragment's key and its last row if it has as many live rows as the limit.
     private static func cut(of fragment: RawSpan, _ limit: Int, _ nowSeconds: Int64) throws(DecodingError) -> (
         [UInt8], [UInt8]

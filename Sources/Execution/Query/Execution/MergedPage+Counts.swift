@@ -9,13 +9,9 @@ extension MergedPage {
 
 extension SelectRun {
     /// Counts the rows of a page as the coordinator's schema sees them.
-    ///
-    /// - Parameter enter: called for each partition, with the number of live rows before it.
-    func rowCounts(of page: MergedPage, enter: (ReadCursor, Int) -> Void = { _, _ in }) throws -> (live: Int, dead: Int)
-    {
+    func rowCounts(of page: MergedPage) throws -> (live: Int, dead: Int) {
         var counts: (live: Int, dead: Int) = (0, 0)
-        try visitRows(of: page) { cursor in
-            enter(cursor, counts.live)
+        try visitRows(of: page) { _ in
         } row: { _, isLive in
             if isLive { counts.live += 1 } else { counts.dead += 1 }
         }

@@ -1,7 +1,7 @@
 /// Chooses the row limits of replica requests when a SELECT uses only the first rows of each partition.
 ///
 ///     one partition ─▶ request the rows needed ─▶ too few after the merge ─▶ retry with a larger limit
-///     a range ─▶ replicas limit each partition ─▶ too few rows of one after the merge ─▶ retry with a larger limit
+///     a range ─▶ replicas limit each partition ─▶ too few rows of some after the merge ─▶ `ShortPartitions`
 ///                                                └─▶ they cannot ─▶ small pages while partitions are large
 ///
 /// A pure value, one per partition or range read. Pages without `partitionRowLimit` record how far they are complete,
@@ -12,11 +12,13 @@ struct PageSizing: Sendable {
     private static let maximumRowLimit = 1 << 20
 
     /// The maximum number of result rows per partition, or nil for no limit.
-    let quota: Int?
+    private let quota: Int?
     /// The maximum number of live rows per page.
     private(set) var rowLimit: Int = .max
     /// The maximum number of live rows per partition in a page.
     private(set) var partitionRowLimit: Int?
+    /// The per-partition limit with which short partitions are first read again.
+    var refillLimit: Int = 0
     /// Whether an earlier page of the partition or range has been read.
     private(set) var isContinued: Bool = false
 
@@ -32,11 +34,6 @@ struct PageSizing: Sendable {
         if isRange { partitionRowLimit = quota } else { rowLimit = quota }
     }
 
-    /// How many rows a replica may count for each row of the result.
-    var surplusFactor: Int { partitionRowLimit.map { $0 / max(1, quota ?? 1) } ?? 1 }
-
-    mutating func raisePartitionLimit() { partitionRowLimit = partitionRowLimit.map { 4 * $0 } }
-
     /// Stops asking replicas to limit partitions.
     mutating func disablePartitionLimit() {
         partitionRowLimit = nil
@@ -50,11 +47,8 @@ struct PageSizing: Sendable {
     ///   - skipsRest: whether the page ended inside a partition whose remaining rows are not needed.
     mutating func record(rowCount: Int, skipsRest: Bool) {
         isContinued = true
-        guard let quota else { return }
-        if let limit = partitionRowLimit {
-            partitionRowLimit = max(quota, limit / 2)
-            return
-        }
+        refillLimit /= 2
+        guard let quota, partitionRowLimit == nil else { return }
         if skipsRest, rowCount <= 2 * quota { return shrink() }
         rowLimit = 4 * min(rowLimit, PageSizing.maximumRowLimit)
     }

@@ -65,32 +65,6 @@ final class ReplicaPageRead: @unchecked Sendable {
         case stopped(count: Int)
     }
 
-    /// A page and the limits with which it was read.
-    private struct SizedPage: Sendable {
-        let merged: MergedPage
-        let sizing: PageSizing
-    }
-
-    /// Where the first page of a part comes from.
-    private enum PageSource: Sendable {
-        case found(SizedPage)
-        case single(LoopWork<SizedPage, any Error>)
-        case group(LoopWork<[PageSource], any Error>, index: Int)
-        /// The part was not in the page of its group, and too many others may be missing to request each.
-        case unread
-
-        struct NotRead: Error {}
-
-        func page() async throws -> SizedPage {
-            switch self {
-            case .found(let page): page
-            case .single(let work): try await work.value()
-            case .group(let work, let index): try await work.value()[index].page()
-            case .unread: throw NotRead()
-            }
-        }
-    }
-
     /// Reads parts until none remain or the page is full.
     func run(_ planned: [PlacedRead]) async throws {
         if read.isOneTransaction, try await readSnapshot(planned) { return }
@@ -300,33 +274,36 @@ final class ReplicaPageRead: @unchecked Sendable {
         return try await page(part, part.command, sizing, byteLimit, tombstoneCount: tombstoneCount)
     }
 
-    /// Reads a page, and again with a higher per-partition limit while that limit cuts off needed rows.
-    ///
     /// - Parameter tombstoneCount: the number of tombstones that already count against the limit.
     private func page(
         _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, tombstoneCount: Int
     ) async throws -> SizedPage {
         var sizing: PageSizing = sizing
-        while true {
-            do {
-                let merged: MergedPage = try await fetch(
-                    part, command, sizing, byteLimit, tombstoneCount: tombstoneCount)
-                guard try ShortReads(run).cutsOffRows(merged, sizing) else {
-                    return SizedPage(merged: merged, sizing: sizing)
-                }
-                trace?.add("Short read: reading again with a higher per-partition limit")
-                sizing.raisePartitionLimit()
-            } catch CQLError.readFailure where sizing.partitionRowLimit != nil {
-                // Replicas of release 1.4 fail such requests.
-                trace?.add("Reading again without a per-partition limit")
-                sizing.disablePartitionLimit()
-            }
+        let request: PageRequest = request(command, sizing, byteLimit, tombstoneCount)
+        guard let quota = sizing.partitionRowLimit else {
+            return SizedPage(merged: try await fetch(request, sizing, for: part), sizing: sizing)
         }
+        let limited: MergedPage
+        do { limited = try await fetch(request, sizing, for: part) } catch let error as CQLError {
+            // Replicas of release 1.4 fail such requests.
+            guard case .readFailure = error, !TombstoneReport.isCause(of: error) else { throw error }
+            trace?.add("Reading again without a per-partition limit")
+            sizing.disablePartitionLimit()
+            return try await page(part, command, sizing, byteLimit, tombstoneCount: tombstoneCount)
+        }
+        let mayGroup: Bool = !level.isSerial && proxy.coordination.view.messages.formats >= .pushdown
+        let short = ShortPartitions(run: run, quota: quota, groupLimit: mayGroup ? ReadWindow.maximumLookupCount : 1)
+        let whole: MergedPage = try await short.complete(limited, for: request, refillLimit: &sizing.refillLimit) {
+            try read.cancellation?.check()
+            trace?.add("Short read: reading \(1 + $0.further.count) partitions again")
+            return try await send($0, for: part)
+        }
+        return SizedPage(merged: whole, sizing: sizing)
     }
 
-    private func fetch(
-        _ part: PlacedRead, _ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, tombstoneCount: Int
-    ) async throws -> MergedPage {
+    private func request(_ command: ReadCommand, _ sizing: PageSizing, _ byteLimit: Int, _ tombstoneCount: Int)
+        -> PageRequest
+    {
         var fullRowCommand: ReadCommand = command
         // With a column filter, replicas may stop at different SSTables, and their digests would differ.
         fullRowCommand.columns = nil
@@ -338,6 +315,11 @@ final class ReplicaPageRead: @unchecked Sendable {
         request.omitsDeadRows = !level.isSerial
         request.partitionRowLimit = sizing.partitionRowLimit
         request.pushdown = proxy.pushdown(of: command.isSingleRow ? nil : statement, for: run, level)
+        return request
+    }
+
+    private func fetch(_ first: PageRequest, _ sizing: PageSizing, for part: PlacedRead) async throws -> MergedPage {
+        var request: PageRequest = first
         let neededCount: Int = min(run.rowCountToFetch, sizing.rowLimit)
         do {
             return try await fetchWholePartitions(&request, sizing, for: part)

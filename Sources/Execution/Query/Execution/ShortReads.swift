@@ -1,6 +1,5 @@
 import Coordination
 import DataModel
-import Primitives
 import Storage
 
 /// Keeps a replica's row limit from dividing a partition between two reads, which could see half of a write.
@@ -16,7 +15,7 @@ struct ShortReads {
 
     /// Returns the number of rows to ask for.
     func rowLimit(for command: ReadCommand, _ sizing: PageSizing) -> Int {
-        var count: Int = run.rowCountToFetch * min(sizing.surplusFactor, SelectRun.maximumInnerPageSize)
+        var count: Int = run.rowCountToFetch
         // A replica counts a resumed partition again: up to its whole quota, or its static row if no other row is left.
         // The quota matters only if it ends before the page does.
         if command.firstPartitionSlices != nil {
@@ -24,27 +23,6 @@ struct ShortReads {
             count += quota ?? (run.plan.table.statics.isEmpty ? 0 : 1)
         }
         return min(count, SelectRun.maximumInnerPageSize, sizing.rowLimit)
-    }
-
-    /// Whether a replica's per-partition limit has cut off rows that the result needs.
-    func cutsOffRows(_ page: MergedPage, _ sizing: PageSizing) throws -> Bool {
-        guard let limit = sizing.partitionRowLimit, let quota = sizing.quota else { return false }
-        // A row with only dropped columns is live only on its replica, and so is a hidden view row.
-        if page.pages.count == 1, try run.rowCounts(of: page).dead == 0 { return false }
-        let isReversed: Bool = run.plan.isReversed
-        let cuts: [[UInt8]: [UInt8]] = try page.partitionCuts(limit: limit, nowSeconds: run.now, isReversed: isReversed)
-        var (cut, missingCount, isShort): ([UInt8]?, Int, Bool) = (nil, 0, false)
-        try run.visitRows(of: page) { cursor in
-            if missingCount > 0 { isShort = true }
-            cut = cuts[[UInt8](cursor.key)]
-            missingCount = cut == nil ? 0 : quota
-        } row: { cursor, isLive in
-            guard isLive, missingCount > 0, let cut, case let clustering = [UInt8](cursor.clustering) else { return }
-            if !(isReversed ? ByteOrder.precedes(clustering, cut) : ByteOrder.precedes(cut, clustering)) {
-                missingCount -= 1
-            }
-        }
-        return isShort || missingCount > 0
     }
 
     /// Whether a request may read beyond the rows that are needed, even if its replicas agree.
@@ -77,26 +55,24 @@ struct ShortReads {
     {
         let endsInside: Bool = covered.clustering != nil && !run.plan.table.clustering.isEmpty
         let quota: Int = run.limits.perPartitionLimit
-        let exceedsQuota: Bool = quota < Int(Int32.max) && request.partitionRowLimit ?? .max > quota
+        let exceedsQuota: Bool = quota < Int(Int32.max) && request.partitionRowLimit == nil
         guard rejectsStaticRows || endsInside && (exceedsQuota || mayHaveHiddenRows(page)) else { return page }
-        var (lastWhole, countBeforeCut): (ReadMark?, Int?) = (nil, nil)
-        let liveCount: Int = try run.rowCounts(of: page) { cursor, earlierCount in
-            if covered.key.elementsEqual(cursor.key) {
-                countBeforeCut = earlierCount
-            } else {
-                lastWhole = ReadMark(token: cursor.token, key: [UInt8](cursor.key), clustering: nil)
-            }
-        }.live
+        let tallies: [ShortPartitions.Tally] = try ShortPartitions.tallies(
+            of: page, limit: request.partitionRowLimit, quota: request.partitionRowLimit ?? .max, run)
+        // A short partition is read again, and may have no rows by then.
+        let liveCount: Int = tallies.reduce(0) { $0 + ($1.isShort ? 0 : $1.liveCount) }
+        let lastWhole: ReadMark? = tallies.last { $0.key != covered.key }?.end
+        let lastCount: Int = tallies.last.flatMap { $0.key == covered.key && !$0.isShort ? $0.liveCount : nil } ?? 0
         // Otherwise a small limit would take a round trip for every few partitions.
         if rejectsStaticRows, 2 * liveCount < target { return nil }
         let fillsPage: Bool = liveCount >= target && (!exceedsQuota || lastWhole == nil)
-        if !endsInside || fillsPage || liveCount - (countBeforeCut ?? liveCount) >= quota { return page }
+        if !endsInside || fillsPage || lastCount >= quota { return page }
         // Omitted tombstones are counted for the whole page, and those of a partition that is cut off are read again. So they
         // do not count toward the limit. If they are many, reading the page again costs little beside them.
         if let limit = request.tombstoneLimit, page.reportedTombstoneCount > limit / 16 { return nil }
         guard let lastWhole else { return nil }
-        var trimmed: MergedPage = MergedPage(pages: page.pages, covered: lastWhole)
-        for index in trimmed.pages.indices { trimmed.pages[index].tombstoneCount = 0 }
+        var trimmed: MergedPage = page
+        trimmed.shorten(to: lastWhole)
         return trimmed
     }
 

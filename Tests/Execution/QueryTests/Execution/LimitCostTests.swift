@@ -31,7 +31,8 @@ import Testing
     }
 
     private func cluster(_ shape: Shape, _ cause: Cause) throws -> ClusterUnderTest {
-        let cluster = try ClusterUnderTest("CREATE TABLE ks.t (k int, c int, v int, old int, PRIMARY KEY (k, c))")
+        let cluster = try ClusterUnderTest(
+            formats: .newest, "CREATE TABLE ks.t (k int, c int, v int, old int, PRIMARY KEY (k, c))")
         func change(_ statement: String, _ level: Consistency, _ rows: ((rows: Int, affected: Int)) -> Range<Int>)
             throws
         {
@@ -79,5 +80,21 @@ import Testing
         let roundTrips = (cluster.world.nowNanoseconds - start) / 10_000_000
         // A mismatch adds a round trip for the data, and one for the repair.
         #expect(roundTrips <= (cause == .droppedColumn ? 15 : 35), "\(statement) on \(shape.counts.count) partitions")
+    }
+
+    /// Each partition has two live rows, and then more deleted ones than a page may read in all.
+    @Test func aShortPartitionDoesNotMakeTheOthersReadFurther() throws {
+        var limits = QueryLimits()
+        limits.tombstoneFailureCount = 1_000
+        let cluster = try ClusterUnderTest(
+            limits: limits, formats: .newest, "CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c))")
+        let dead = (2..<102).map(String.init).joined(separator: ", ")
+        for key in 0..<100 {
+            try cluster.run("UPDATE t SET v = 1 WHERE k = \(key) AND c IN (0, 1)", .all)
+            try cluster.run("DELETE FROM t WHERE k = \(key) AND c IN (\(dead))", .all)
+        }
+        try cluster.alone(0) { for key in 0..<20 { try $0.run("DELETE FROM t WHERE k = \(key) AND c = 0", .one) } }
+        let rows = try cluster.rows("SELECT k, c FROM t PER PARTITION LIMIT 1", .all)
+        #expect(rows.sorted() == (0..<100).map { "\($0) | \($0 < 20 ? 1 : 0)" }.sorted())
     }
 }

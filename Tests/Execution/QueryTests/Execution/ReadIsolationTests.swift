@@ -38,7 +38,7 @@ import Testing
                     continue
                 }
                 #expect(rows.rowCount > 0)
-                if Set(NodeUnderTest.texts(rows)).count > 1 { count += 1 }
+                if Set(NodeUnderTest.texts(rows)).subtracting(["null"]).count > 1 { count += 1 }
             }
             load.isStopped = true
             try await writer.value()
@@ -110,6 +110,27 @@ import Testing
         #expect(count == 0)
     }
 
+    /// The merge has a row too many in the second partition, which must not make up for the deleted row of the first.
+    @Test func replicasThatStopAtDifferentRowsDoNotDivideALaterPartition() throws {
+        let cluster = try ClusterUnderTest(
+            formats: .newest,
+            "CREATE TABLE ks.t (k int, c int, u int, x int, PRIMARY KEY (k, c)) WITH read_repair = 'NONE'")
+        let rows = "c IN (1, 2, 3, 4, 5, 6, 7, 8)"
+        try cluster.run("UPDATE t SET u = 1 WHERE k IN (0, 1, 2) AND \(rows)", .all)
+        let keys = try cluster.rows("SELECT DISTINCT k FROM t")
+        try cluster.run("DELETE FROM t WHERE k = \(keys[0]) AND c > 2", .all)
+        try cluster.alone(0) {
+            try $0.run("DELETE FROM t WHERE k = \(keys[0]) AND c = 1", .one)
+            try $0.run("UPDATE t SET u = 1 WHERE k = \(keys[1]) AND c = 0", .one)
+        }
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(1), maximum: .milliseconds(4))
+        let count = try tornReadCount("SELECT x FROM t PER PARTITION LIMIT 4 LIMIT 8", pageSize: 100, in: cluster) {
+            "UPDATE t SET x = \($0) WHERE k = \(keys[2]) AND \(rows)"
+        }
+        #expect(count == 0)
+    }
+
     private func randomQuery(_ random: inout SeededGenerator) -> String {
         func pick(_ choices: String...) -> String { choices[random.below(choices.count)] }
         let (first, count) = (random.below(8), 1 + random.below(20))
@@ -133,17 +154,29 @@ import Testing
             "CREATE TABLE ks.t (k int, c int, s int STATIC, tag int, u int, x int, PRIMARY KEY (k, c)) "
                 + "WITH read_repair = 'NONE'", "CREATE INDEX ON t (tag)")
         var random = SeededGenerator(seed: seed)
-        var updates: [String] = []
+        var (updates, missed): ([String], [String]) = ([], [])
+        let differs = seed % 4 == 2
         for key in 0..<24 {
-            let rows = (0..<random.below(7)).filter { _ in !random.oneIn(5) }
+            var rows = (0..<random.below(7)).filter { _ in !random.oneIn(5) }
             if !random.oneIn(4) { try cluster.run("UPDATE t SET s = 1 WHERE k = \(key)", .all) }
             for row in rows {
                 try cluster.run(
                     "UPDATE t SET tag = 1, u = \(random.below(2)), x = 0 WHERE k = \(key) AND c = \(row)", .all)
             }
-            if !rows.isEmpty {
+            // One replica will miss a deletion or an insertion at the start of the partition.
+            if differs, key % 3 == 0, !rows.isEmpty {
+                missed.append("DELETE FROM t WHERE k = \(key) AND c = \(rows.removeFirst())")
+            }
+            if differs, key % 3 == 1 {
+                missed.append("UPDATE t SET tag = 1, u = 1, x = 0 WHERE k = \(key) AND c = -1")
+            } else if !rows.isEmpty {
                 updates.append("k = \(key) AND c IN (\(rows.map(String.init).joined(separator: ", ")))")
             }
+        }
+        if differs {
+            cluster.kill(3)
+            for text in missed { try cluster.run(text) }
+            try cluster.restart(3)
         }
         let queries = try (0..<60).map { _ in
             let text = randomQuery(&random)

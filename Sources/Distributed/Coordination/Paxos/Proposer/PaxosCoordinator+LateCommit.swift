@@ -43,7 +43,7 @@ extension PaxosCoordinator {
     /// - Throws: unless a superseded value is known to be stored at the request's commit level.
     func checkStored(superseded decision: PaxosProposal, _ run: PaxosRun) throws(CoordinationFailure) {
         let age: Int64 = replica.shard.trustedMicroseconds &- decision.origin.microseconds
-        // Replicas may record an old conditional write without its rows (`PaxosReplica.mayUndoDeletion`).
+        // Replicas may record an old conditional write without its rows (`AcceptorStep.mayUndoDeletion`).
         guard decision.transaction != nil || age <= PaxosCoordinator.commitMicroseconds else {
             throw .outcomeUnknown(run.request.serial, received: 0, required: run.rule.needed)
         }

@@ -1,0 +1,127 @@
+import Coordination
+import DataModel
+import Primitives
+import Storage
+
+/// Completes a page of a range in which replicas have sent only the first rows of each partition.
+///
+/// Replicas that differ stop at different rows, and a partition is complete only up to the earliest of those. It is *short* if
+/// that leaves fewer rows than its quota. Only the short partitions are read again, together and with a growing limit. Each
+/// replaces its earlier rows, so that it comes from one read.
+struct ShortPartitions {
+    /// The rows of one partition that count as the coordinator's schema sees them.
+    struct Tally {
+        let token: Token
+        let key: [UInt8]
+        var liveCount: Int = 0
+        var isShort: Bool = false
+
+        /// The position after the partition.
+        var end: ReadMark { ReadMark(token: token, key: key, clustering: nil) }
+    }
+
+    let run: SelectRun
+    let quota: Int
+    /// The most partitions of one request.
+    let groupLimit: Int
+
+    /// Returns the partitions of a page in order, each with at most `quota` rows.
+    ///
+    /// - Parameter limit: the per-partition limit of the page's request.
+    static func tallies(of page: MergedPage, limit: Int?, quota: Int, _ run: SelectRun) throws -> [Tally] {
+        let isReversed: Bool = run.plan.isReversed
+        let cuts: [[UInt8]: [UInt8]] =
+            try limit.map { try page.partitionCuts(limit: $0, nowSeconds: run.now, isReversed: isReversed) } ?? [:]
+        var (tallies, cut): ([Tally], [UInt8]?) = ([], nil)
+        try run.visitRows(of: page) { cursor in
+            let key: [UInt8] = [UInt8](cursor.key)
+            cut = cuts[key]
+            tallies.append(Tally(token: cursor.token, key: key, isShort: cut != nil))
+        } row: { cursor, isLive in
+            let last: Int = tallies.count - 1
+            guard isLive, tallies[last].liveCount < quota else { return }
+            if let order = cut?.withUnsafeBytes({ ByteOrder.compare(cursor.clustering, $0) }),
+                isReversed ? order < 0 : order > 0
+            {
+                return
+            }
+            tallies[last].liveCount += 1
+            if tallies[last].liveCount == quota { tallies[last].isShort = false }
+        }
+        return tallies
+    }
+
+    /// Returns the page with its short partitions replaced. It ends earlier if they do not fit into their requests.
+    ///
+    /// - Parameters:
+    ///   - request: the request of the page, whose per-partition limit is the quota.
+    ///   - refillLimit: the limit that the partitions of the last page have needed; zero for none.
+    func complete(
+        _ page: MergedPage, for request: PageRequest, refillLimit: inout Int,
+        _ send: (PageRequest) async throws -> MergedPage
+    ) async throws -> MergedPage {
+        // A row with only dropped columns is live only on its replica, and so is a hidden view row.
+        if page.pages.count == 1, try run.rowCounts(of: page).dead == 0 { return page }
+        var short: [Tally] = try ShortPartitions.tallies(of: page, limit: quota, quota: quota, run).filter(\.isShort)
+        // The first step asks for no more rows than it must, since tombstones may follow them. Replicas that differed have
+        // usually been repaired by now.
+        let missingCount: Int = page.pages.count > 1 ? 0 : quota - (short.map(\.liveCount).min() ?? quota)
+        var limit: Int = max(refillLimit, quota + missingCount)
+        var whole: MergedPage = page
+        while !short.isEmpty {
+            if short.count > groupLimit {
+                short.removeLast(short.count - groupLimit)
+                whole.shorten(to: short[groupLimit - 1].end)
+            }
+            var refill: MergedPage = try await send(self.request(for: short, limit: limit, like: request))
+            if let end = try end(of: &refill, among: &short) {
+                whole.shorten(to: end)
+            } else if let last = short.last, whole.covered?.key == last.key {
+                whole.covered = last.end
+            }
+            try whole.replace(Set(short.map(\.key)), with: refill)
+            short = try ShortPartitions.tallies(of: refill, limit: limit, quota: quota, run).filter(\.isShort)
+            (refillLimit, limit) = (limit, 4 * limit)
+        }
+        return whole
+    }
+
+    private func request(for partitions: [Tally], limit: Int, like range: PageRequest) -> PageRequest {
+        let commands: [ReadCommand] = partitions.map { (partition: Tally) in
+            ReadCommand(
+                partitions: .one(token: partition.token, key: partition.key),
+                slices: partition.key.withUnsafeBytes { range.command.slices(of: partition.token, $0) },
+                isReversed: range.command.isReversed)
+        }
+        var request: PageRequest = range
+        (request.command, request.further) = (commands[0], Array(commands.dropFirst()))
+        (request.rowLimit, request.partitionRowLimit) = (SelectRun.maximumInnerPageSize, limit)
+        // Dead rows can be left out only of one partition, or of a range.
+        request.omitsDeadRows = false
+        request.pushdown = range.pushdown.flatMap { Pushdown(columns: $0.columns, statement: []) }
+        return request
+    }
+
+    /// Returns where the page must end if `refill` has reached a limit, and keeps only the partitions up to there.
+    ///
+    /// A partition is divided between two reads only if it fills a request by itself.
+    private func end(of refill: inout MergedPage, among partitions: inout [Tally]) throws -> ReadMark? {
+        guard let covered = refill.covered else { return nil }
+        guard let index = partitions.firstIndex(where: { $0.key == covered.key }) else {
+            throw StorageError.decoding(
+                .invalid(offset: 0, what: "a page that ends in a partition that was not requested"))
+        }
+        let isDivided: Bool = covered.clustering != nil && index > 0
+        partitions.removeLast(partitions.count - (isDivided ? index : index + 1))
+        if isDivided { refill.covered = partitions[index - 1].end }
+        return refill.covered
+    }
+}
+
+extension MergedPage {
+    /// Ends the page earlier. The tombstones after that are read again, so none of those that it omits count toward the limit.
+    mutating func shorten(to end: ReadMark) {
+        covered = end
+        for index in pages.indices { pages[index].tombstoneCount = 0 }
+    }
+}
