@@ -15,7 +15,8 @@ final class LoggedBatch: @unchecked Sendable {
     private let timeoutMilliseconds: UInt32
     private let trace: RequestTrace?
     private let coordinator: BatchCoordinator
-    private let completion: (CoordinationFailure?) -> Void
+    /// Nil after the end. A local copy that still waits retains this object, and must not retain the memory of the request.
+    private var completion: ((CoordinationFailure?) -> Void)?
     private let startNanoseconds: UInt64
     private var attemptCount: Int = 0
     /// The endpoints that have disconnected, as in a rolling restart.
@@ -39,11 +40,13 @@ final class LoggedBatch: @unchecked Sendable {
     func start() {
         // A single partition is atomic anyway.
         guard writes.count > 1 else {
-            return send(at: level, .simple) { [self] in completion($0.lazy.compactMap(\.self).first) }
+            return send(at: level, .simple) { [self] in end($0.lazy.compactMap(\.self).first) }
         }
-        do { try coordinator.checkAvailability(writes, level) } catch { return completion(error) }
+        do { try coordinator.checkAvailability(writes, level) } catch { return end(error) }
         store()
     }
+
+    private func end(_ failure: CoordinationFailure?) { completion.take()?(failure) }
 
     // MARK: The batchlog
 
@@ -51,7 +54,7 @@ final class LoggedBatch: @unchecked Sendable {
         let time: any TimeSource = coordinator.host.time
         let elapsed: UInt32 = UInt32(clamping: (time.monotonicNanoseconds &- startNanoseconds) / 1_000_000)
         guard attemptCount < LoggedBatch.attemptLimit, elapsed <= timeoutMilliseconds else {
-            return completion(LoggedBatch.unknownOutcome)
+            return end(LoggedBatch.unknownOutcome)
         }
         attemptCount += 1
         let batch: StoredBatch = StoredBatch(
@@ -65,8 +68,8 @@ final class LoggedBatch: @unchecked Sendable {
             timers.spare = try coordinator.startEndpoints(batch, collector)
         } catch {
             // UNAVAILABLE would be wrong here: an earlier attempt may still be applied.
-            guard attemptCount > 1, case .unavailable = error else { return completion(error) }
-            return completion(LoggedBatch.unknownOutcome)
+            guard attemptCount > 1, case .unavailable = error else { return end(error) }
+            return end(LoggedBatch.unknownOutcome)
         }
         entry = (batch.id, collector)
         if collector.end != nil { return stored() }
@@ -87,9 +90,9 @@ final class LoggedBatch: @unchecked Sendable {
         switch outcome {
         case .stored: return collector.endpoints.count == 1 ? recordAgain(besides: collector.endpoints[0]) : apply()
         case .timedOut:
-            return completion(.writeTimedOut(.batchLog, batchlogLevel, received: received, required: required))
+            return end(.writeTimedOut(.batchLog, batchlogLevel, received: received, required: required))
         case .failed:
-            return completion(
+            return end(
                 .writeFailed(
                     .batchLog, batchlogLevel, received: received, required: required, failures: collector.failures))
         // The client is still waiting, so the batch may be ordered after the truncation.
@@ -126,12 +129,12 @@ final class LoggedBatch: @unchecked Sendable {
             for case let failure? in failures {
                 let stored: CoordinationFailure = LoggedBatch.failureAfterStoring(failure)
                 // At ANY, the batchlog entry takes the place of a hint.
-                guard attempted != level, case .writeTimedOut = stored else { return completion(stored) }
+                guard attempted != level, case .writeTimedOut = stored else { return end(stored) }
             }
             if attempted != .any, failures.allSatisfy({ $0 == nil }), let (id, collector) = entry {
                 coordinator.removeFromBatchlog(id, collector.endpoints, trace)
             }
-            completion(nil)
+            end(nil)
         }
     }
 

@@ -54,17 +54,18 @@ extension PageWriter: RowConsumer {
         try await CursorRead(cursor, into: self).drain()
     }
 
-    /// A large row would fill a part, and be read twice.
-    package func division(of table: TableStore) -> ReadDivision { table.hasLargeRows ? .none : .partitions }
+    /// A large row would fill a part, and be read twice. So would a run of dead rows.
+    package func division(of table: TableStore) -> ReadDivision {
+        table.hasLargeRows || request.omitsDeadRows ? .none : .partitions
+    }
 
     /// A part is a copy of its partition, which is then hashed and projected in order.
     package func makePart() -> any RowConsumer {
-        var own: PageRequest = PageRequest(
-            table: request.table, command: request.command, nowSeconds: request.nowSeconds,
-            graceStart: request.graceStart,
-            rowLimit: request.rowLimit, byteLimit: min(freeByteCount, internalLimit(64 << 10, small: 200)))
-        own.partitionRowLimit = request.partitionRowLimit
-        let part: PageWriter = PageWriter(own)
+        let part: PageWriter = PageWriter(
+            PageRequest(
+                table: request.table, command: request.command, nowSeconds: request.nowSeconds,
+                graceStart: request.graceStart, rowLimit: request.rowLimit,
+                byteLimit: min(freeByteCount, internalLimit(64 << 10, small: 200))))
         (part.admission, part.trace) = (admission, trace)
         return part
     }

@@ -77,8 +77,8 @@ extension PageRequest {
         let tombstoneLimit = try reader.readUInt32()
         self.tombstoneLimit = tombstoneLimit == .max ? nil : Int(tombstoneLimit)
         let flags = try reader.readUInt8()
-        // Further partitions require a single-partition read that is not reversed and does not omit dead rows.
-        guard flags & 128 == 0 || flags & 50 == 16 else {
+        // Further partitions require a single-partition read that is not reversed.
+        guard flags & 128 == 0 || flags & 18 == 16 else {
             throw .invalid(offset: reader.offset, what: "unknown flags of a read")
         }
         self.isDigest = flags & 1 != 0

@@ -376,7 +376,7 @@ package final class PageWriter: @unchecked Sendable {
 
     /// Records points at which a partition with many dead rows can be split.
     private func addEdges(_ edges: [[UInt8]]) {
-        guard case .one = request.command.partitions, !request.isDigest else { return }
+        guard request.isOfOnePartition, !request.isDigest else { return }
         omitted.edges += edges
         guard omitted.edges.count > PageWriter.edgeLimit else { return }
         omitted.edges = omitted.edges.enumerated().filter { $0.offset % 2 == 1 }.map(\.element)

@@ -15,7 +15,7 @@ extension ReadCoordinator {
         _ responses: [(position: Int, page: ReadPage)], _ rule: ConsistencyRequirement, _ round: Round,
         _ policy: ReadPolicy, _ alive: UInt64
     ) async throws -> MergedPage? {
-        guard case .one = round.request.command.partitions,
+        guard round.request.isOfOnePartition,
             let first = responses.first(where: { !$0.page.omitted.edges.isEmpty })?.page
         else { return nil }
         let digests: [(position: Int, page: ReadPage)] = responses.map { ($0.position, $0.page.withoutData) }

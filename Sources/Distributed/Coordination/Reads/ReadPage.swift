@@ -51,6 +51,7 @@ package struct PageRequest: Sendable, Hashable {
     /// A merged page is then complete only up to its `partitionCuts`.
     package var partitionRowLimit: Int?
     /// Additional single partitions with the same replicas, sorted and after that of `command` (format 13).
+    /// From format 16 on, their dead rows can be omitted if all have the same slices.
     package var further: [ReadCommand] = []
     /// The priority of the client's service level (format 15).
     package var shares: Int = ServiceLevel.fullShares
@@ -74,8 +75,11 @@ package struct PageRequest: Sendable, Hashable {
     }
 
     /// Whether the range tombstones end with the page's last row, from format 16 on. They do in a client's page of one partition.
-    var clipsRanges: Bool {
-        if case .one = command.partitions { omitsDeadRows && !command.isSingleRow } else { false }
+    var clipsRanges: Bool { omitsDeadRows && isOfOnePartition && !command.isSingleRow }
+
+    /// Whether it continues one partition up to the limits of the page.
+    var isOfOnePartition: Bool {
+        if case .one = command.partitions { further.isEmpty && partitionRowLimit == nil } else { false }
     }
 
     /// Whether the replica should filter or aggregate a page. Sending a small one costs less than planning the statement.

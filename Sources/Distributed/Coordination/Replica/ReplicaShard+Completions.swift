@@ -26,20 +26,33 @@ extension ReplicaShard {
         }
         if store.log.acknowledgeable >= position { return completion(nil) }
         if let failure = store.log.failure { return completion(.storage(failure)) }
-        durability.add(position, CompletionWaiter(completion), tag: 0)
+        let tag: UInt64 = completions.add { end in
+            switch end {
+            case .durable: completion(nil)
+            case .failed(let failure): completion(.storage(failure))
+            case .timedOut: completion(.storage(.overloaded))
+            }
+        }
+        durability.add(position, completions, tag: tag)
     }
 }
 
-private final class CompletionWaiter: DurabilityWaiter {
-    private let completion: (ReplicaError?) -> Void
+/// Lets closures wait in a `DurabilityQueue`. The queue retains its waiters for a while after their end, and so would retain
+/// the mutations and rows of their requests.
+final class DurabilityCompletions: DurabilityWaiter {
+    private var slots: [((DurabilityOutcome) -> Void)?] = []
+    private var freeSlots: [Int] = []
 
-    init(_ completion: @escaping (ReplicaError?) -> Void) { self.completion = completion }
+    /// Returns the tag to wait with.
+    func add(_ completion: @escaping (DurabilityOutcome) -> Void) -> UInt64 {
+        let slot: Int = freeSlots.popLast() ?? slots.count
+        if slot == slots.count { slots.append(completion) } else { slots[slot] = completion }
+        return UInt64(slot)
+    }
 
     func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
-        switch end {
-        case .durable: completion(nil)
-        case .failed(let failure): completion(.storage(failure))
-        case .timedOut: completion(.storage(.overloaded))
-        }
+        guard let completion = slots[Int(tag)].take() else { return }
+        freeSlots.append(Int(tag))
+        completion(end)
     }
 }

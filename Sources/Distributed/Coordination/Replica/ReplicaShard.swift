@@ -91,6 +91,7 @@ public final class ReplicaShard: @unchecked Sendable {
     private var writeTicks: UInt64
     private var counterWriteTicks: UInt64
     private var isTicking = false
+    let completions: DurabilityCompletions = DurabilityCompletions()
 
     /// The interval between checks for writes that have timed out.
     private static var tickMilliseconds: UInt32 { 250 }

@@ -69,9 +69,9 @@ struct ShortPartitions {
         var limit: Int = max(refillLimit, quota + missingCount)
         var whole: MergedPage = page
         while !short.isEmpty {
-            if short.count > groupLimit {
-                short.removeLast(short.count - groupLimit)
-                whole.shorten(to: short[groupLimit - 1].end)
+            if case let count = groupCount(of: short, request.command), count < short.count {
+                short.removeLast(short.count - count)
+                whole.shorten(to: short[count - 1].end)
             }
             var refill: MergedPage = try await send(self.request(for: short, limit: limit, like: request))
             if let end = try end(of: &refill, among: &short) {
@@ -86,6 +86,12 @@ struct ShortPartitions {
         return whole
     }
 
+    /// The partitions of one request must have the same slices, in ascending order. A resumed one has its own.
+    private func groupCount(of partitions: [Tally], _ range: ReadCommand) -> Int {
+        let slices: [ClusteringSlice] = partitions[0].key.withUnsafeBytes { range.slices(of: partitions[0].token, $0) }
+        return range.isReversed || slices != range.slices ? 1 : groupLimit
+    }
+
     private func request(for partitions: [Tally], limit: Int, like range: PageRequest) -> PageRequest {
         let commands: [ReadCommand] = partitions.map { (partition: Tally) in
             ReadCommand(
@@ -96,8 +102,6 @@ struct ShortPartitions {
         var request: PageRequest = range
         (request.command, request.further) = (commands[0], Array(commands.dropFirst()))
         (request.rowLimit, request.partitionRowLimit) = (SelectRun.maximumInnerPageSize, limit)
-        // Dead rows can be left out only of one partition, or of a range.
-        request.omitsDeadRows = false
         request.pushdown = range.pushdown.flatMap { Pushdown(columns: $0.columns, statement: []) }
         return request
     }

@@ -46,7 +46,7 @@ extension HotPath {
         if case let shard = slices.shard(of: token), shard != index { return .elsewhere(shard) }
         // This trial finds the values that the general path must report or convert.
         guard conditionalCount < HotPath.conditionalLimit, statement.store.readReservation == 0,
-            !statement.store.hasLargeRows, store.reads.coordinators.hasSmallSlot(),
+            !statement.store.hasLargeRows, store.reads.coordinators.hasSmallSlot(), statement.pages.isWorthTrying(),
             !statement.store.writeStages.contains(.feed), !dataClock.needsSlowPath,
             let times = try times(statement, token, request.parameters.timestamp),
             try encodeMutation(statement, token, times)
@@ -70,7 +70,7 @@ extension HotPath {
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
-    /// The table has gained a change feed since the request began.
+    /// The row is too large to go uncounted, or the table has gained a change feed since the request began.
     private struct NeedsGeneralPath: Error {}
 
     private let statement: FastStatement
@@ -97,6 +97,11 @@ private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
 
     func choose(_ pages: [MergedPage], under ballot: Ballot, tie: UInt64) throws -> [UInt8] {
         guard hotPath.replica.changes?.log(of: statement.store.id) == nil else { throw NeedsGeneralPath() }
+        guard pages.reduce(0, { $0 + $1.byteCount }) <= ReadMemory.smallReadByteCount / 2 else {
+            statement.pages.recordMiss()
+            throw NeedsGeneralPath()
+        }
+        statement.pages.recordHit()
         return try body.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
             var own: FastRequest = request
             own.body = bytes

@@ -45,7 +45,7 @@ final class SimulatedBackground: Background, @unchecked Sendable {
         _ name: StaticString, on loop: any Loop, _ work: @escaping @Sendable () async -> Void
     ) -> any BackgroundWork {
         world.record("start \(name)")
-        world.startedTaskCount += 1
+        world.taskObserver?(name)
         let world: SimulatedWorld = self.world
         let task = Task(executorPreference: loop.taskExecutor, priority: .medium) {
             await work()

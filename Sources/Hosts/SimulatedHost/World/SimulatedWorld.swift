@@ -49,8 +49,8 @@ package final class SimulatedWorld: @unchecked Sendable {
     /// A digest of the history so far: the order of jobs, their times, and what disks and networks did.
     package var traceHash: UInt64 { trace.value }
 
-    /// The number of background tasks that all machines have started.
-    package internal(set) var startedTaskCount: Int = 0
+    /// Receives the name of each background task that a machine starts.
+    package var taskObserver: ((StaticString) -> Void)?
 
     /// Adds a string to the history.
     package func record(_ text: String) {

@@ -97,4 +97,22 @@ import Testing
         let rows = try cluster.rows("SELECT k, c FROM t PER PARTITION LIMIT 1", .all)
         #expect(rows.sorted() == (0..<100).map { "\($0) | \($0 < 20 ? 1 : 0)" }.sorted())
     }
+
+    /// Each partition has two hidden rows and one that is returned, with expired rows before or after them.
+    @Test(arguments: [-400, 10]) func shortPartitionsAreReadWithoutTheirDeadRows(firstExpired: Int) throws {
+        let cluster = try ClusterUnderTest(
+            nodes: 4, replication: ClusterUnderTest.simple(2), formats: .newest,
+            "CREATE TABLE ks.t (k int, c int, v int, old int, PRIMARY KEY (k, c))")
+        let expired = (firstExpired..<(firstExpired + 400)).map(String.init).joined(separator: ", ")
+        for key in 0..<40 {
+            try cluster.run("UPDATE t USING TTL 1 SET v = 1 WHERE k = \(key) AND c IN (\(expired))", .all)
+            try cluster.run("UPDATE t SET old = 1 WHERE k = \(key) AND c IN (0, 1)", .all)
+            try cluster.run("UPDATE t SET v = 1 WHERE k = \(key) AND c = 2", .all)
+        }
+        try cluster.change("ALTER TABLE t DROP old", formats: .first)
+        try cluster.world.run(for: .seconds(3))
+        let before = try cluster.sentByteCount()
+        #expect(try cluster.rows("SELECT c FROM t PER PARTITION LIMIT 1") == Array(repeating: "2", count: 40))
+        #expect(try cluster.sentByteCount() - before < 60_000)
+    }
 }

@@ -8,12 +8,6 @@ import Testing
 
 /// What small pages cost when replicas count rows that the coordinator does not return.
 @Suite struct ShortReadCostTests {
-    private func sentByteCount(_ cluster: ClusterUnderTest) throws -> Int {
-        try cluster.nodes.compactMap { $0?.group.coordination.services.messages }.reduce(0) { total, messages in
-            try total + cluster.world.run { await messages.traffic() }.reduce(0) { $0 + Int($1.counts.sentBytes) }
-        }
-    }
-
     @Test(arguments: ["k", "k, c"], ["dropped column", "missed deletions"])
     func aSmallLimitPassesHiddenRowsInFewRoundTrips(key: String, cause: String) throws {
         let cluster = try ClusterUnderTest("CREATE TABLE ks.t (k int, c int, old int, PRIMARY KEY (\(key)))")
@@ -54,10 +48,19 @@ import Testing
         let (rows, value) = ((0..<600).map(String.init).joined(separator: ", "), String(repeating: "v", count: 100))
         for key in 0..<4 { try cluster.run("UPDATE t SET v = '\(value)' WHERE k = \(key) AND c IN (\(rows))", .all) }
         let costs = try [("", 600), (" PER PARTITION LIMIT \(quota)", min(quota, 600))].map { limit, rowCount in
-            let before = try sentByteCount(cluster)
+            let before = try cluster.sentByteCount()
             #expect(try cluster.pages("SELECT * FROM t" + limit, size: 20).joined().count == 4 * rowCount)
-            return try sentByteCount(cluster) - before
+            return try cluster.sentByteCount() - before
         }
         #expect(costs[0] > 50_000 && costs[1] < 2 * costs[0])
+    }
+}
+
+extension ClusterUnderTest {
+    /// The bytes that all nodes have sent each other.
+    func sentByteCount() throws -> Int {
+        try nodes.compactMap { $0?.group.coordination.services.messages }.reduce(0) { total, messages in
+            try total + world.run { await messages.traffic() }.reduce(0) { $0 + Int($1.counts.sentBytes) }
+        }
     }
 }

@@ -74,6 +74,7 @@ import Testing
         }
     }
 
+    /// Nodes also start tasks by their clocks, and for their commit logs. Plain writes show which those are.
     @Test(arguments: [1, 3], ["batch", "periodic"]) func anUncontendedWriteStartsNoTask(nodeCount: Int, sync: String)
         throws
     {
@@ -83,14 +84,20 @@ import Testing
         ) { nodes in
             let client = try await nodes.cluster.clients.start(on: nodes[0], version: .v4)
             let update = try await client.prepare("UPDATE k.t SET v = ? WHERE id = ? IF v = ?")
-            try await nodes.letTimePass(.seconds(5))
-            let before = nodes.cluster.world.startedTaskCount
+            let insert = try await client.prepare("INSERT INTO k.t (id, v) VALUES (?, 0)")
+            var tasks: Set<String> = []
+            nodes.cluster.world.taskObserver = { tasks.insert("\($0)") }
+            defer { nodes.cluster.world.taskObserver = nil }
+            client.send(client.executions(insert, (100..<900).map { [Self.int($0)] }))
+            for answer in try await client.next(800) { #expect(answer.error == nil) }
+            try await nodes.letTimePass(.seconds(15))
+            let housekeeping = tasks
             for (old, new, isApplied) in [(BoundValue.null, 1, true), (Self.int(1), 2, true), (Self.int(1), 3, false)] {
                 let values = (0..<40).map { [Self.int(new), Self.int($0), old] }
                 client.send(client.executions(update, values, options: QueryOptions(consistency: .quorum)))
                 for answer in try await client.next(40) { #expect(try answer.rows()[0][0] == [isApplied ? 1 : 0]) }
             }
-            #expect(nodes.cluster.world.startedTaskCount == before)
+            #expect(tasks.subtracting(housekeeping) == [])
         }
     }
 

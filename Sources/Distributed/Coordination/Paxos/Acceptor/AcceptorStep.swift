@@ -10,7 +10,7 @@ import Storage
 /// a block, for space, for a view or for metadata needs a task.
 ///
 /// Confined to its shard's loop between `start` and the completion; `Sendable` is unchecked for that reason.
-class AcceptorStep: DurabilityWaiter, @unchecked Sendable {
+class AcceptorStep: @unchecked Sendable {
     enum Phase {
         case place, lock, load, decide, applyRows, record, reload, accept, read, findCopy, evaluate, sync, respond, end
     }
@@ -37,8 +37,6 @@ class AcceptorStep: DurabilityWaiter, @unchecked Sendable {
     final var sender: (reply: ReplyAddress, byteCount: Int)?
     private var next: Phase = .place
     private var isWaiting: Bool = false
-    /// Whether other work has run on the loop since the step began.
-    final private(set) var hasWaited: Bool = false
     private var exclusion: Exclusion = .none
     private var completion: ((AcceptorStep) -> Void)?
 
@@ -88,7 +86,7 @@ class AcceptorStep: DurabilityWaiter, @unchecked Sendable {
 
     private func beginWait() {
         invariant(!isWaiting, "a phase waits at most once")
-        (isWaiting, hasWaited) = (true, true)
+        isWaiting = true
         guard exclusion == .inline else { return }
         let isFree: Bool = replica.locks.enterIfFree(token)
         invariant(isFree, "nothing takes a partition's lock while a step runs inline")
@@ -178,10 +176,15 @@ class AcceptorStep: DurabilityWaiter, @unchecked Sendable {
         let shard: ReplicaShard = replica.shard
         if shard.store.log.acknowledgeable >= position { return }
         if let failure = shard.store.log.failure { throw .storage(failure) }
-        if shard.wait(for: position, self, tag: 0, timeoutMilliseconds: timeoutMilliseconds) { beginWait() }
+        if shard.store.isDurable(position) { return }
+        beginWait()
+        let tag: UInt64 = shard.completions.add { [self] in synced($0) }
+        let isQueued: Bool = shard.wait(
+            for: position, shard.completions, tag: tag, timeoutMilliseconds: timeoutMilliseconds)
+        invariant(isQueued, "a position that is not durable is waited for")
     }
 
-    final func writeEnded(_ tag: UInt64, _ end: DurabilityOutcome) {
+    private func synced(_ end: DurabilityOutcome) {
         switch end {
         case .durable: resume()
         case .failed(let error): resume(after: ReplicaError.storage(error))

@@ -45,7 +45,7 @@ final class ProposeStep: AcceptorStep, @unchecked Sendable {
             if refusedBy != nil { return .end }
             // A ring change may have streamed the state while this waited for the disk, so the acceptance must not count.
             // `otherPlacement` would tell the coordinator that the value is not stored here.
-            guard !hasWaited || replica.isCurrent(message.placement, table, token) else {
+            guard replica.isCurrent(message.placement, table, token) else {
                 throw ReplicaError.storage(.overloaded)
             }
             unlock()
