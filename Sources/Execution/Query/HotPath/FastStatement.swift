@@ -82,11 +82,10 @@ public final class FastStatement {
         guard let table = prepared.table, let keys = read?.keys ?? write?.keys,
             let computed = read?.computed ?? write?.computed, computed.valueCount < 1 << 16,
             let store = executor.store.table(table.definition.id),
+            // Another shard may pass on a plan with a dropped column, and Paxos checks only against later schemas.
+            write?.condition == nil || table.definition.columns == store.definition.columns,
             let placed = try? executor.placements.entry(of: table)
         else { return nil }
-        // Another shard may pass on a statement that it has planned before a column was dropped. Paxos checks a mutation
-        // only against later schemas than this shard's.
-        if write?.condition != nil, table.definition.columns != store.definition.columns { return nil }
         (self.prepared, self.table, self.store, self.read, self.write) = (prepared, table, store, read, write)
         (self.isRead, self.isConditional) = (read != nil, write?.condition != nil)
         self.slot = executor.requests.slot(of: table.definition.id)

@@ -145,17 +145,9 @@ import Testing
             + " ALLOW FILTERING"
     }
 
-    /// Returns the random statements that have returned half of a write, or other rows than without a writer.
-    ///
-    /// There is no read repair, which copies only the rows that were read.
-    private func tornStatements(seed: UInt64) throws -> [String] {
-        let cluster = try ClusterUnderTest(
-            nodes: 4, seed: seed, replication: ClusterUnderTest.simple(seed % 2 == 0 ? 3 : 1), formats: .newest,
-            "CREATE TABLE ks.t (k int, c int, s int STATIC, tag int, u int, x int, PRIMARY KEY (k, c)) "
-                + "WITH read_repair = 'NONE'", "CREATE INDEX ON t (tag)")
-        var random = SeededGenerator(seed: seed)
+    /// Writes random partitions, and returns the restrictions that name all rows of each that may be updated.
+    private func fill(_ cluster: ClusterUnderTest, _ random: inout SeededGenerator, differs: Bool) throws -> [String] {
         var (updates, missed): ([String], [String]) = ([], [])
-        let differs = seed % 4 == 2
         for key in 0..<24 {
             var rows = (0..<random.below(7)).filter { _ in !random.oneIn(5) }
             if !random.oneIn(4) { try cluster.run("UPDATE t SET s = 1 WHERE k = \(key)", .all) }
@@ -178,6 +170,19 @@ import Testing
             for text in missed { try cluster.run(text) }
             try cluster.restart(3)
         }
+        return updates
+    }
+
+    /// Returns the random statements that have returned half of a write, or other rows than without a writer.
+    ///
+    /// There is no read repair, which copies only the rows that were read.
+    private func tornStatements(seed: UInt64) throws -> [String] {
+        let cluster = try ClusterUnderTest(
+            nodes: 4, seed: seed, replication: ClusterUnderTest.simple(seed % 2 == 0 ? 3 : 1), formats: .newest,
+            "CREATE TABLE ks.t (k int, c int, s int STATIC, tag int, u int, x int, PRIMARY KEY (k, c)) "
+                + "WITH read_repair = 'NONE'", "CREATE INDEX ON t (tag)")
+        var random = SeededGenerator(seed: seed)
+        let updates = try fill(cluster, &random, differs: seed % 4 == 2)
         let queries = try (0..<60).map { _ in
             let text = randomQuery(&random)
             return (text: text, size: 2 + random.below(9), rows: try cluster.rows(text))
@@ -185,7 +190,7 @@ import Testing
         cluster.world.network.defaultLink.latency = SimulatedLatency(
             minimum: .milliseconds(1), maximum: .milliseconds(4))
         let (nodes, host, load) = (cluster.nodes.compactMap(\.self), cluster.machines[0].host, Load())
-        return try cluster.world.run(on: host.loops[0]) { [updates] in
+        return try cluster.world.run(on: host.loops[0]) {
             let writer = LoopWork("writer", on: host.loops[0], of: host) {
                 var number = 0
                 while !load.isStopped {
