@@ -142,7 +142,9 @@ def test_the_advice_of_a_restore_leads_to_the_later_writes_of_a_keyspace(tmp_pat
 def test_view_builds_leave_disk_space_for_their_memtables_and_for_clients(tmp_path):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=600m", "disk", tmp_path], check=True)
     try:
-        with started(tmp_path / "cluster", "east:1", "first", {"shards": 1}) as (cluster, session):
+        # The log grows by whole segments. On a real disk one is far smaller than the headroom, which is 4 MiB here.
+        settings = {"shards": 1, "commitlog_segment_size": "1MiB"}
+        with started(tmp_path / "cluster", "east:1", "first", settings) as (cluster, session):
             create_shop(session, 1)
             session.execute("CREATE TABLE shop.scans (k int PRIMARY KEY, a int, v blob)")
             insert = session.prepare("INSERT INTO shop.scans (k, a, v) VALUES (?, ?, ?)")
@@ -157,6 +159,7 @@ def test_view_builds_leave_disk_space_for_their_memtables_and_for_clients(tmp_pa
             until(lambda: any("or drop the view" in log.read_text() for log in cluster.folder.glob("node1/*.log")))
             nodetool(cluster, "flush")
             session.execute(insert, (0, 0, b""))
+            assert not any("no space left" in log.read_text() for log in cluster.folder.glob("node1/*.log"))
             (tmp_path / "ballast").unlink()
             until(lambda: session.execute("SELECT count(*) FROM shop.by_a").one()[0] == 1500)
     finally:

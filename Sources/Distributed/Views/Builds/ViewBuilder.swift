@@ -119,11 +119,17 @@ final class ViewBuilder: @unchecked Sendable {
     /// Returns the disk space that builds may still take on this node. Memtables that would take much of it are flushed first.
     static func space(_ registry: ViewRegistry) async throws -> Int {
         let (replica, views): (NodeReplica, [UUID]) = (registry.node.replica, registry.entries.map(\.id))
-        let share: Int = try await replica.shards[0].store.ledger.measure().growthByteCount / (2 * replica.shards.count)
+        /// A compaction that begins before the next request may take half of the space, and does not know of the memtables.
+        /// If the build took that half too, both could run out of space, and the finished output would stay in the floor.
+        func measure() async throws -> Int {
+            let balance: DiskBalance = try await replica.shards[0].store.ledger.measure()
+            return min(balance.growthByteCount, balance.writableByteCount - balance.headroomByteCount) / 2
+        }
+        let share: Int = try await measure() / (2 * replica.shards.count)
         for index in replica.shards.indices where share >= 0 {
             try await replica.run(on: index) { try await $0.store.flush(views, above: share) }
         }
-        return try await replica.shards[0].store.ledger.measure().growthByteCount
+        return try await measure()
     }
 
     /// Returns the page, and whether all its view rows were acknowledged. Called on the shard's loop.
