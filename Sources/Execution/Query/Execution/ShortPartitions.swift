@@ -62,34 +62,49 @@ struct ShortPartitions {
     ) async throws -> MergedPage {
         // A row with only dropped columns is live only on its replica, and so is a hidden view row.
         if page.pages.count == 1, try run.rowCounts(of: page).dead == 0 { return page }
-        var short: [Tally] = try ShortPartitions.tallies(of: page, limit: quota, quota: quota, run).filter(\.isShort)
+        let all: [Tally] = try ShortPartitions.tallies(of: page, limit: quota, quota: quota, run)
+        var short: [Tally] = all.filter(\.isShort)
         // The first step asks for no more rows than it must, since tombstones may follow them. Replicas that differed have
         // usually been repaired by now.
-        let missingCount: Int = page.pages.count > 1 ? 0 : quota - (short.map(\.liveCount).min() ?? quota)
-        var limit: Int = max(refillLimit, quota + missingCount)
+        let leastLimit: Int = quota + (page.pages.count > 1 ? 0 : missingCount(of: short))
+        var steps: RefillSteps = RefillSteps(limit: refillLimit, leastLimit: leastLimit, groupLimit: groupLimit)
         var whole: MergedPage = page
         while !short.isEmpty {
-            if case let count = groupCount(of: short, request.command), count < short.count {
+            if case let count = mayGroup(short, request.command) ? steps.groupLimit : 1, count < short.count {
                 short.removeLast(short.count - count)
                 whole.shorten(to: short[count - 1].end)
             }
-            var refill: MergedPage = try await send(self.request(for: short, limit: limit, like: request))
+            var refill: MergedPage
+            do { refill = try await send(self.request(for: short, limit: steps.limit, like: request)) } catch {
+                guard TombstoneReport.isCause(of: error) else { throw error }
+                if steps.retreat(partitionCount: short.count) { continue }
+                // The partitions before this one may be all that the statement needs.
+                guard let before = all.prefix(while: { $0.key != short[0].key }).last else { throw error }
+                whole.shorten(to: before.end)
+                return whole
+            }
             if let end = try end(of: &refill, among: &short) {
                 whole.shorten(to: end)
             } else if let last = short.last, whole.covered?.key == last.key {
                 whole.covered = last.end
             }
+            refill.exemptFromTombstoneLimit()
             try whole.replace(Set(short.map(\.key)), with: refill)
-            short = try ShortPartitions.tallies(of: refill, limit: limit, quota: quota, run).filter(\.isShort)
-            (refillLimit, limit) = (limit, 4 * limit)
+            let requestedCount: Int = short.count
+            short = try ShortPartitions.tallies(of: refill, limit: steps.limit, quota: quota, run).filter(\.isShort)
+            refillLimit = steps.limit
+            steps.advance(missingCount: missingCount(of: short), hasCompletedAny: short.count < requestedCount)
         }
         return whole
     }
 
+    /// The fewest rows that any of the partitions lacks.
+    private func missingCount(of partitions: [Tally]) -> Int { quota - (partitions.map(\.liveCount).max() ?? quota) }
+
     /// The partitions of one request must have the same slices, in ascending order. A resumed one has its own.
-    private func groupCount(of partitions: [Tally], _ range: ReadCommand) -> Int {
+    private func mayGroup(_ partitions: [Tally], _ range: ReadCommand) -> Bool {
         let slices: [ClusteringSlice] = partitions[0].key.withUnsafeBytes { range.slices(of: partitions[0].token, $0) }
-        return range.isReversed || slices != range.slices ? 1 : groupLimit
+        return !range.isReversed && slices == range.slices
     }
 
     private func request(for partitions: [Tally], limit: Int, like range: PageRequest) -> PageRequest {
@@ -102,6 +117,8 @@ struct ShortPartitions {
         var request: PageRequest = range
         (request.command, request.further) = (commands[0], Array(commands.dropFirst()))
         (request.rowLimit, request.partitionRowLimit) = (SelectRun.maximumInnerPageSize, limit)
+        // Nobody can tell which of its tombstones were needed, so a second read has the whole limit to itself.
+        request.tombstoneLimit = run.replicaTombstoneLimit(after: 0)
         request.pushdown = range.pushdown.flatMap { Pushdown(columns: $0.columns, statement: []) }
         return request
     }
@@ -126,6 +143,11 @@ extension MergedPage {
     /// Ends the page earlier. The tombstones after that are read again, so none of those that it omits count toward the limit.
     mutating func shorten(to end: ReadMark) {
         covered = end
+        exemptFromTombstoneLimit()
+    }
+
+    /// Makes the tombstones that the page omits count only toward the warning.
+    fileprivate mutating func exemptFromTombstoneLimit() {
         for index in pages.indices { pages[index].tombstoneCount = 0 }
     }
 }

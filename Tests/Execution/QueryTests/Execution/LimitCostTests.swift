@@ -1,3 +1,4 @@
+import CQL
 import Cluster
 import Coordination
 import DataModel
@@ -96,6 +97,66 @@ import Testing
         try cluster.alone(0) { for key in 0..<20 { try $0.run("DELETE FROM t WHERE k = \(key) AND c = 0", .one) } }
         let rows = try cluster.rows("SELECT k, c FROM t PER PARTITION LIMIT 1", .all)
         #expect(rows.sorted() == (0..<100).map { "\($0) | \($0 < 20 ? 1 : 0)" }.sorted())
+    }
+
+    /// The tombstones after the rows that are needed are too many for one request, and in some
+    /// cases those of one partition are. Replicas that differ are not repaired, so that every step meets the difference.
+    @Test(arguments: [Cause.missedDeletions, .droppedColumn], 0..<16 as Range<UInt64>)
+    func tombstonesBeyondTheNeededRowsFailNoRead(cause: Cause, seed: UInt64) throws {
+        var random = SplitMix64(state: seed)
+        var limits = QueryLimits()
+        limits.tombstoneFailureCount = cause == .droppedColumn && seed >= 8 ? 15 : 500
+        let cluster = try ClusterUnderTest(
+            limits: limits, formats: .newest,
+            "CREATE TABLE ks.t (k int, c int, v int, old int, PRIMARY KEY (k, c)) WITH read_repair = 'NONE'")
+        let quota = 1 + Int(seed % 2)
+        let hidden = (0..<60).map { _ in seed % 4 < 2 ? 2 : Int.random(in: 1..<8, using: &random) }
+        func change(_ statement: String, _ level: Consistency, _ rows: (Int) -> Range<Int>) throws {
+            for (key, count) in hidden.enumerated() {
+                let list = rows(count).map(String.init).joined(separator: ", ")
+                try cluster.run("\(statement) WHERE k = \(key) AND c IN (\(list))", level)
+            }
+        }
+        try change("UPDATE t SET old = 1", .all) { 0..<$0 }
+        try change("UPDATE t SET v = 1", .all) { $0..<($0 + quota) }
+        try change("UPDATE t USING TTL 1 SET v = 1", .all) { _ in 100..<120 }
+        if cause == .missedDeletions {
+            try cluster.alone(0) { _ in try change("DELETE FROM t", .one) { 0..<$0 } }
+        } else {
+            try cluster.change("ALTER TABLE t DROP old", formats: .first)
+        }
+        try cluster.world.run(for: .seconds(3))
+        let expected = hidden.enumerated().map { key, count in (count..<(count + quota)).map { "\(key) | \($0)" } }
+        for size in [5_000, Int.random(in: 1..<50, using: &random)] {
+            func rows(_ statement: String) throws -> [String] {
+                try cluster.pages(statement, .all, size: size).joined().sorted()
+            }
+            #expect(
+                try rows("SELECT k, c FROM t PER PARTITION LIMIT \(quota)") == expected.joined().sorted(), "\(size)")
+            #expect(try rows("SELECT DISTINCT k FROM t") == hidden.indices.map(String.init).sorted(), "\(size)")
+            #expect(try rows("SELECT k, c FROM t WHERE k = 0 LIMIT \(quota)") == expected[0].sorted(), "\(size)")
+            #expect(
+                try rows("SELECT k, c FROM t WHERE k IN (0, 1, 2) PER PARTITION LIMIT \(quota)")
+                    == expected[..<3].joined().sorted(), "\(size)")
+        }
+    }
+
+    /// The hidden row of the first partition makes the scan read ahead. The last one has too many tombstones before a live row.
+    @Test func aShortPartitionAfterTheNeededRowsFailsNoRead() throws {
+        var limits = QueryLimits()
+        limits.tombstoneFailureCount = 15
+        let cluster = try ClusterUnderTest(
+            limits: limits, formats: .newest, "CREATE TABLE ks.t (k int, c int, v int, old int, PRIMARY KEY (k, c))")
+        for key in 0..<3 { try cluster.run("UPDATE t SET old = 1 WHERE k = \(key) AND c = 0", .all) }
+        let keys = try cluster.rows("SELECT k FROM t")
+        let expired = (1..<21).map(String.init).joined(separator: ", ")
+        try cluster.run("UPDATE t SET v = 1 WHERE k = \(keys[1]) AND c = 0", .all)
+        try cluster.run("UPDATE t USING TTL 1 SET v = 1 WHERE k = \(keys[2]) AND c IN (\(expired))", .all)
+        try cluster.run("UPDATE t SET v = 1 WHERE k = \(keys[2]) AND c = 30", .all)
+        try cluster.change("ALTER TABLE t DROP old", formats: .first)
+        try cluster.world.run(for: .seconds(3))
+        #expect(try cluster.rows("SELECT DISTINCT k FROM t LIMIT 1") == [keys[1]])
+        #expect(throws: CQLError.self) { try cluster.rows("SELECT DISTINCT k FROM t LIMIT 2") }
     }
 
     /// Each partition has two hidden rows and one that is returned, with expired rows before or after them.
