@@ -139,6 +139,7 @@ extension Session: DurabilityWaiter, ConditionalObserver {
     }
 
     /// - Parameter sent: the body of the request without its computed values.
+    @inline(__always)
     private func admitAndPerform(
         _ statement: FastStatement, _ request: FastRequest, _ sent: UnsafeRawBufferPointer, isWatched: Bool
     ) -> Bool {
