@@ -32,7 +32,9 @@ struct RoundTime: Sendable, Hashable {
             var next: (position: Int, nanoseconds: UInt64) = (0, .max)
             for position in Positions(participants & ~answered) {
                 let condition: PeerCondition = plan.link(at: position, of: view.messages).condition
-                let time: UInt64 = max(condition.reads.nanoseconds, condition.writes.nanoseconds)
+                // A proposer whose prepares are refused gets few samples. If its time decayed meanwhile, it would stop waiting
+                // for distant promises, and lose its place.
+                let time: UInt64 = max(condition.reads.expectedNanoseconds, condition.writes.expectedNanoseconds)
                 if time <= next.nanoseconds { next = (position, time) }
             }
             (answered, nanoseconds) = (answered | 1 << UInt64(next.position), next.nanoseconds)

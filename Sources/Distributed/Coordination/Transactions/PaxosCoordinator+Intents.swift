@@ -27,9 +27,12 @@ extension PaxosCoordinator {
         guard let record = intent.transaction, let resolver = resolver.value() else { throw run.failure }
         run.trace?.add("Resolving the transaction of ballot \(intent.origin.uuid)")
         run.contentionCount += 1
+        // An abort takes four rounds. If they are long, each request in turn would give up halfway, and none would commit.
+        let deadline: UInt64 = max(
+            run.deadlineNanoseconds, run.roundTime.isShort ? 0 : run.request.timeouts.contentionDeadline(host.time))
         do {
             _ = try await resolver.resolve(
-                record, since: run.since, deadline: run.deadlineNanoseconds, run.request.timeouts, run.trace)
+                record, since: run.since, deadline: deadline, run.request.timeouts, run.trace)
             return true
         } catch CoordinationFailure.unavailable(let level, let required, let alive) where run.attempts.isEmpty {
             throw CoordinationFailure.unavailable(level, required: required, alive: alive)

@@ -139,7 +139,7 @@ import Testing
         #expect(try cluster.rows("SELECT v FROM t WHERE k = 0", .serial) == ["\(answers.count)"])
     }
 
-    @Test(arguments: seeds(2, long: 10)) func threeRegionsCommitHalfAsMuchAsOneCoordinator(seed: UInt64) throws {
+    @Test(arguments: seeds(10, long: 60)) func threeRegionsCommitHalfAsMuchAsOneCoordinator(seed: UInt64) throws {
         let cluster = try cluster(seed: seed)
         try setRoundTrip(220, in: cluster)
         let commits = try [[0, 0, 0, 0, 0, 0], [0, 1, 2, 0, 1, 2]].enumerated().map { turn, coordinators in

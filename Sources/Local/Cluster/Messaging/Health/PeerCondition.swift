@@ -8,6 +8,9 @@ package struct PeerCondition: Sendable, Equatable {
         /// What other nodes are compared with. It does not decay below the last sample, and is `.max` without a valid one.
         let yardstick: UInt64
 
+        /// The time to expect, even after a while without samples.
+        package var expectedNanoseconds: UInt64 { yardstick == .max ? nanoseconds : yardstick }
+
         init(_ nanoseconds: UInt64 = 0, yardstick: UInt64 = .max) {
             (self.nanoseconds, self.yardstick) = (nanoseconds, yardstick)
         }
