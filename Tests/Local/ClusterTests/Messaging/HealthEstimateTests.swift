@@ -77,6 +77,19 @@ import Testing
         }
     }
 
+    @Test(arguments: [(0, 493), (500, 0)] as [(UInt64, UInt64)])
+    func probesKeepASlowLinkFromGettingWritesAgain(diskMilliseconds: UInt64, lagMilliseconds: UInt64) {
+        var (slow, fast) = (estimate(answers(.write, 500)), HealthEstimate())
+        var probe = answers(.read, 500)
+        probe.addDiskWait(diskMilliseconds * Self.millisecond)
+        let later = 20 * Self.second
+        slow.add(probe, at: later)
+        fast.add(answers(.write, 1), at: later)
+        var best = PeerCondition.Yardstick()
+        for estimate in [slow, fast] { best.include(estimate.condition(at: later)) }
+        #expect(slow.condition(at: later).writeLag(behind: best) == lagMilliseconds * Self.millisecond)
+    }
+
     @Test func aNodeWithoutWritesIsAYardstickOnlyWhereItCanBeTried() {
         let (slow, untried) = (estimate(answers(.write, 107)), estimate(answers(.read, 1)))
         var best = PeerCondition.Yardstick()

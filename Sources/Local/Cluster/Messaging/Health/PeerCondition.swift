@@ -79,10 +79,16 @@ package struct PeerCondition: Sendable, Equatable {
     }
 
     /// Like `lag`, for a request that only writes.
+    ///
+    /// A node that is avoided gets no writes, so their estimate decays. Probes still measure its link, which a write crosses too.
     package func writeLag(behind best: Yardstick) -> UInt64 {
-        isSilent || isStalled
-            ? HealthEstimate.ceilingNanoseconds
-            : writes.lag(behind: best.writes, slack: PeerCondition.writeSlackNanoseconds)
+        if isSilent || isStalled { return HealthEstimate.ceilingNanoseconds }
+        let roundTrip: UInt64 = reads.nanoseconds &- min(reads.nanoseconds, disk.nanoseconds)
+        return max(
+            writes.lag(behind: best.writes, slack: PeerCondition.writeSlackNanoseconds),
+            Delay(roundTrip).lag(
+                behind: best.writes == .max ? best.reads : max(best.reads, best.writes),
+                slack: PeerCondition.writeSlackNanoseconds))
     }
 }
 
