@@ -45,7 +45,7 @@ package final class SimulatedDisk: @unchecked Sendable {
     func begin(_ name: StaticString, _ path: String) -> OperationOutcome {
         let ordinal: Int = operationCount
         operationCount += 1
-        world.record("\(name) \(path)")
+        world.record(name, path)
         if let last = crashAfterOperation, ordinal >= last { return .crashes }
         if faults.failingOperation == ordinal { return .fails }
         guard faults.failureProbability > 0 else { return .proceeds }

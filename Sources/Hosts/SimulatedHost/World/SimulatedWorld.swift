@@ -57,6 +57,12 @@ package final class SimulatedWorld: @unchecked Sendable {
         trace.mix(text)
     }
 
+    /// Adds an operation on a file to the history.
+    func record(_ operation: StaticString, _ path: String) {
+        operation.withUTF8Buffer { trace.mix(UnsafeRawBufferPointer($0)) }
+        trace.mix(path)
+    }
+
     /// Adds a number to the history.
     package func record(_ number: Int) {
         trace.mix(number)

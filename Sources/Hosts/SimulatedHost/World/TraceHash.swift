@@ -16,8 +16,15 @@ struct TraceHash {
     }
 
     mutating func mix(_ text: String) {
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in text.utf8 { hash = (hash ^ UInt64(byte)) &* 0x0000_0100_0000_01B3 }
-        mix(hash)
+        var contiguous: String = text
+        contiguous.withUTF8 { mix(UnsafeRawBufferPointer($0)) }
+    }
+
+    mutating func mix(_ bytes: UnsafeRawBufferPointer) {
+        let wordByteCount: Int = bytes.count & ~7
+        for offset in stride(from: 0, to: wordByteCount, by: 8) {
+            mix(bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
+        }
+        mix(bytes[wordByteCount...].reduce(UInt64(bytes.count)) { $0 << 8 | UInt64($1) })
     }
 }
