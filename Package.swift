@@ -76,7 +76,7 @@ let groups: [String: [String]] = [
     "Local": [
         "CQL", "TextAnalysis", "CommitLog", "Tables", "Indexes", "Storage", "Aging", "Cluster", "CassandraFiles",
     ],
-    "Distributed": ["Coordination", "AntiEntropy", "RingChanges", "Views", "ChangeFeeds"],
+    "Distributed": ["Coordination", "Consensus", "AntiEntropy", "RingChanges", "Views", "ChangeFeeds"],
     "Execution": ["JavaRegex", "JavaInterpreter", "Query", "Definitions", "SSTableTools"],
     "Node": [
         "AdminProtocol", "Archiving", "Backup", "NodeRuntime", "NodeCore", "NativeTransport", "NodeMetrics",
@@ -170,6 +170,8 @@ let layers: [Target] = [
     layer("CassandraFiles", imports: ["Environment", "DataModel", "Primitives", "CLZ4", "CZstd", "CZlib"]),
     // Distributed.
     layer("Coordination", imports: ["Cluster", "Storage", "Environment", "DataModel", "Primitives"]),
+    // Paxos, and the transactions that are built on it.
+    layer("Consensus", imports: ["Coordination", "Cluster", "Storage"] + foundation),
     // Repair and streaming.
     layer(
         "AntiEntropy", imports: ["Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives"]),
@@ -192,7 +194,8 @@ let layers: [Target] = [
     layer(
         "Backup",
         imports: [
-            "Archiving", "AdminProtocol", "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment",
+            "Archiving", "AdminProtocol", "AntiEntropy", "Consensus", "Coordination", "Cluster", "Storage",
+            "Environment",
             "DataModel", "Primitives", logging,
         ], unoptimised),
     // Java's regular expressions, on PCRE2.
@@ -204,7 +207,7 @@ let layers: [Target] = [
         "Query",
         imports: [
             "CQL", "Coordination", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CPCRE2",
-            "JavaRegex", "JavaInterpreter", "ChangeFeeds",
+            "JavaRegex", "JavaInterpreter", "ChangeFeeds", "Consensus",
         ]),
     // Schema, role and DESCRIBE statements.
     layer(
@@ -230,7 +233,8 @@ let layers: [Target] = [
         "NodeCore",
         imports: [
             "NodeRuntime", "Definitions", "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Storage",
-            "Cluster", "Environment", "Backup", "Views", "ChangeFeeds", "RingChanges", "DataModel", "Primitives",
+            "Cluster", "Environment", "Backup", "Views", "ChangeFeeds", "RingChanges", "Consensus", "DataModel",
+            "Primitives",
             logging,
         ], unoptimised),
     layer(
@@ -254,7 +258,7 @@ let layers: [Target] = [
         imports: [
             "NodeRuntime", "LiveImport", "NodeMetrics", "Definitions", "NodeCore", "SSTableTools", "CassandraFiles",
             "Query", "AdminProtocol", "AntiEntropy", "CQL", "Coordination", "Backup", "Views", "Storage", "Cluster",
-            "Environment", "DataModel", "Primitives", "RingChanges", "CWebAssets", logging,
+            "Environment", "DataModel", "Primitives", "RingChanges", "Consensus", "CWebAssets", logging,
         ], unoptimised),
     layer("Server", imports: ["NodeRuntime", "NativeTransport", "AdminService", "NodeCore", "Environment"]),
     // The CQL driver.
@@ -367,7 +371,8 @@ let testTargets: [Target] = [
     tests("ViewsTests", imports: ["Views", "Cluster", "DataModel", "Primitives"]),
     tests(
         "CoordinationTests",
-        imports: ["TestSupport", "AntiEntropy", "Coordination", "Cluster", "Storage", "SimulatedHost"] + foundation),
+        imports: ["TestSupport", "AntiEntropy", "Consensus", "Coordination", "Cluster", "Storage", "SimulatedHost"]
+            + foundation),
     tests(
         "AntiEntropyTests",
         imports: [
@@ -377,7 +382,10 @@ let testTargets: [Target] = [
     tests("JavaInterpreterTests", imports: ["JavaInterpreter", "DataModel", "Primitives"], excluding: ["Resources"]),
     tests(
         "QueryTests",
-        imports: ["TestSupport", "Definitions", "Query", "CQL", "Coordination", "Cluster", "Storage", "SimulatedHost"]
+        imports: [
+            "TestSupport", "Definitions", "Query", "CQL", "Consensus", "Coordination", "Cluster", "Storage",
+            "SimulatedHost",
+        ]
             + storageParts + foundation),
     tests("DriverTests", imports: ["Driver", "CQL", "SimulatedHost"] + foundation),
     tests(
@@ -397,7 +405,7 @@ let testTargets: [Target] = [
             "NodeRuntime", "LiveImport", "NodeMetrics", "Archiving", "Coordination", "NodeCore", "AdminService",
             "AdminProtocol", "Backup", "Views", "Simulation", "SimulatedHost", "Driver", "NativeTransport", "Query",
             "CQL", "RingChanges", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel", "Primitives",
-            "Indexes", "Tables", "TestSupport", logging,
+            "Indexes", "Tables", "Consensus", "TestSupport", logging,
         ]),
     tests("EndToEndTests", imports: ["Server", "NodeCore", "SystemHost", "Driver", "CQL", "Storage"] + foundation),
     tests(

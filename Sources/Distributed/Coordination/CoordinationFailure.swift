@@ -32,7 +32,7 @@ extension [NodeID: ReplicaFailure] {
     ///
     /// Such a request is reported as a timeout without waiting for the deadline. Its outcome on those replicas is
     /// unknown, and drivers retry after timeouts but not after failures.
-    var areAllUnresponsive: Bool { values.allSatisfy { $0 == .nodeDown || $0 == .timedOut } }
+    package var areAllUnresponsive: Bool { values.allSatisfy { $0 == .nodeDown || $0 == .timedOut } }
 }
 
 /// Why a request could not meet its consistency level.

@@ -55,6 +55,8 @@ package struct Deadline: Sendable {
 extension Duration {
     /// The duration in nanoseconds: 0 if negative, and capped so that adding it to the clock cannot overflow.
     package var clampedNanoseconds: UInt64 {
+        // Up to 18 seconds, this needs no division of 128 bits.
+        if let short = UInt64(exactly: self.attoseconds) { return short / 1_000_000_000 }
         let (seconds, attoseconds) = components
         if seconds < 0 || attoseconds < 0 { return 0 }
         let (product, overflows) = UInt64(seconds).multipliedReportingOverflow(by: 1_000_000_000)

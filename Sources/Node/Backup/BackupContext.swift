@@ -1,5 +1,6 @@
 package import AntiEntropy
 package import Cluster
+package import Consensus
 package import Coordination
 import Environment
 package import Logging
@@ -15,6 +16,7 @@ package struct BackupContext: Sendable {
     let liveness: Liveness
     let engine: StorageEngine
     let coordination: NodeCoordination
+    let consensus: NodeConsensus
     let watermarks: RepairWatermarks
     let streams: StreamReceiver
     let destinations: BackupDestinations
@@ -27,7 +29,8 @@ package struct BackupContext: Sendable {
     private static let metadataTimeout: Duration = .seconds(7)
 
     package init(
-        metadata: MetadataLog, engine: StorageEngine, coordination: NodeCoordination, watermarks: RepairWatermarks,
+        metadata: MetadataLog, engine: StorageEngine, coordination: NodeCoordination, consensus: NodeConsensus,
+        watermarks: RepairWatermarks,
         streams: StreamReceiver, destinations: BackupDestinations, staging: RestoreStaging,
         features: RestorableFeatures = RestorableFeatures(),
         log: Logger, annotated: @escaping @Sendable (String) -> String = { $0 }
@@ -39,6 +42,7 @@ package struct BackupContext: Sendable {
         self.metadata = metadata
         self.engine = engine
         self.coordination = coordination
+        self.consensus = consensus
         self.watermarks = watermarks
         self.streams = streams
         self.destinations = destinations

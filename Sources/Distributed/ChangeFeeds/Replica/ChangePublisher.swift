@@ -33,7 +33,9 @@ struct ChangePublisher {
         else { return nil }
         let definition: TableDefinition? = shard.replica.store.table(base)?.definition
         return await withUnsafeContinuation { (waiter: UnsafeContinuation<TableDefinition?, Never>) in
-            WriteFanOut.run([token], on: node.replica) { [node] _, index, observer in
+            WriteFanOut.run(count: 1, on: node.replica) { _ in
+                token
+            } start: { [node] _, index, observer in
                 let shard: ShardCoordination = node.shards[index]
                 let plan: ReplicaPlan = try shard.view.plan(for: table, token)
                 let others: UInt64 = plan.positions(where: shard.view.isResponsive) & ~plan.localBit
@@ -43,7 +45,7 @@ struct ChangePublisher {
                     timeoutMilliseconds: 2_000, observer: observer, tag: 0)
             } completion: { failures in
                 // Refusing the hint would delay those of other tables.
-                waiter.resume(returning: failures.allSatisfy { $0 == nil } ? nil : definition)
+                waiter.resume(returning: failures.isEmpty ? nil : definition)
             }
         }
     }

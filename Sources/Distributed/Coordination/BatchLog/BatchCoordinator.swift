@@ -90,6 +90,8 @@ package final class BatchCoordinator: @unchecked Sendable {
         if members.topology !== view.topology { members = BatchlogMembers(view.topology, local: view.local) }
         var random = EntropyGenerator(host.entropy)
         var others: [BatchlogEndpoints.Candidate] = members.peers
+        // This copies the members once, with room for this node.
+        others.reserveCapacity(others.count + 1)
         others.removeAll { !view.liveness.acceptsWrites($0.id) }
         if others.isEmpty {
             guard members.peers.isEmpty || level == .any else { throw .unavailable(.one, required: 1, alive: 0) }
@@ -152,6 +154,7 @@ package final class BatchCoordinator: @unchecked Sendable {
     private func startNextEndpoint(_ batch: StoredBatch, _ collector: BatchlogResponseCollector) -> Bool {
         while let node = collector.untried.take() {
             guard startStoring(batch, at: node, collector) else { continue }
+            collector.endpoints.reserveCapacity(BatchlogEndpoints.count)
             collector.endpoints.append(node)
             return true
         }

@@ -141,23 +141,27 @@ package final class BatchLog: Sendable {
     ) {
         let now: Int64 = clock.nextCorrected()
         // If a table is recreated after `now`, replay detects that by its creation time.
+        var lastTable: UUID?
         for mutation in batch.mutations {
-            guard let epoch = batch.schemaEpoch, let id = UUID(mutation.span.bytes), let replication = tables(id) else {
-                continue
-            }
+            guard let epoch = batch.schemaEpoch, let id = UUID(mutation.span.bytes),
+                exchange(&lastTable, with: id) != id,
+                let replication = tables(id)
+            else { continue }
             guard replication.incarnation <= epoch else { return completion(.staleSchema) }
             // If a TRUNCATE has overtaken the batch, storing it now would make it appear newer than the TRUNCATE.
             if let knownStamp = batch.truncation, let stamp = node.truncations?.announced(id), stamp > knownStamp {
                 return completion(.truncated(stamp))
             }
         }
-        write(table.storing(batch, at: now)) { [self] failure in
+        let mutation: [UInt8] = table.storing(batch, at: now)
+        let shard: ReplicaShard = owner(of: mutation)
+        write(mutation, on: shard) { [self] failure in
             if failure == nil {
                 shared.withLock { shared in
                     shared.storedAtMicroseconds[batch.id] = now
                     shared.counters.stored += 1
                 }
-                currentShard?.recordGroup(batch.mutations)
+                shard.recordGroup(batch.mutations)
             }
             if loop.isCurrent { completion(failure) } else { loop.execute { completion(failure) } }
         }
@@ -169,15 +173,21 @@ package final class BatchLog: Sendable {
     func remove(_ batch: UUID, _ completion: @escaping @Sendable () -> Void) {
         let storedAt: Int64? = shared.withLock { $0.storedAtMicroseconds.removeValue(forKey: batch) }
         let timestamp: Int64 = max(clock.next(), storedAt.map { $0 &+ 1 } ?? .min)
-        write(table.removing(batch, at: timestamp, nowSeconds: host.time.wallSeconds)) { [self] failure in
+        let mutation: [UInt8] = table.removing(batch, at: timestamp, nowSeconds: host.time.wallSeconds)
+        write(mutation, on: owner(of: mutation)) { [self] failure in
             if failure != nil, let storedAt { shared.withLock { $0.storedAtMicroseconds[batch] = storedAt } }
             completion()
         }
     }
 
-    /// The completion runs on the mutation's shard.
-    private func write(_ mutation: [UInt8], _ completion: @escaping @Sendable (ReplicaError?) -> Void) {
-        let shard: ReplicaShard = node.shards[node.slices.shard(of: Token(ofMutation: mutation.span.bytes) ?? .minimum)]
+    private func owner(of mutation: [UInt8]) -> ReplicaShard {
+        node.shards[node.slices.shard(of: Token(ofMutation: mutation.span.bytes) ?? .minimum)]
+    }
+
+    /// The completion runs on the shard.
+    private func write(
+        _ mutation: [UInt8], on shard: ReplicaShard, _ completion: @escaping @Sendable (ReplicaError?) -> Void
+    ) {
         if shard.store.loop.isCurrent { return shard.apply(ownRow: mutation, WriteTicket(.batchLog), completion) }
         shard.store.loop.execute { shard.apply(ownRow: mutation, WriteTicket(.batchLog), completion) }
     }
@@ -336,12 +346,12 @@ package final class BatchLog: Sendable {
             return false
         }
         // Filter again, because reading images can take a long time.
-        let failures: [CoordinationFailure?] = await self.writes.write(
+        let failures: [CoordinationFailure] = await self.writes.write(
             replayableWrites(prepared.map(\.mutation), storedAtMicroseconds: entry.storedAtMicroseconds),
             level, .batch,
             ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
-        guard failures.allSatisfy({ $0 == nil }) else { return false }
+        guard failures.isEmpty else { return false }
         reached(.batchReplayed)
         shared.withLock { if isWhole { $0.counters.replayed += 1 } else { $0.waiting[batch] = reachable } }
         return isWhole

@@ -40,6 +40,7 @@ enum BatchMessage {
             throw .invalid(offset: reader.offset, what: "too many mutations in a batch")
         }
         var mutations: [[UInt8]] = []
+        mutations.reserveCapacity(min(count, 16))
         for _ in 0..<count {
             let mutation: [UInt8] = try reader.readArray(Int(try reader.readUInt32()))
             try MutationReader.validate(mutation.span.bytes)

@@ -43,8 +43,9 @@ package struct BatchTable: Sendable {
     }
 
     private func begin(_ batch: UUID, _ writer: inout ByteWriter) -> MutationWriter {
-        let key: [UInt8] = BatchTable.key(batch)
-        return MutationWriter(table: id, token: Token(ofKey: key.span.bytes), key: key.span.bytes, to: &writer)
+        withUnsafeBytes(of: (batch.high.bigEndian, batch.low.bigEndian)) { (key: UnsafeRawBufferPointer) in
+            MutationWriter(table: id, token: Token(ofKey: key.bytes), key: key.bytes, to: &writer)
+        }
     }
 
     /// Returns the mutation that stores a batch. List elements sort by their cell paths, as in CQL.
@@ -52,18 +53,17 @@ package struct BatchTable: Sendable {
         var writer = ByteWriter(capacity: batch.mutations.reduce(128) { $0 + $1.count + 40 })
         var mutation: MutationWriter = begin(batch.id, &writer)
         mutation.beginRows(&writer)
-        let clustering: [UInt8] = []
-        let start: Int = mutation.beginRow(clustering: clustering.span.bytes, to: &writer)
+        let start: Int = mutation.beginRow(clustering: RawSpan(), to: &writer)
         var row = RowWriter(
             marker: RowMarker(timestamp: timestamp), baseTimestamp: timestamp, deletion: .none, to: &writer)
         if version < mutations { writeVersion(&row, timestamp, &writer) }
-        var path = ByteWriter(capacity: 16)
         for (index, bytes) in batch.mutations.enumerated() {
-            path.removeAll()
-            path.write((1 << 63) as UInt64 | batch.id.timestamp)
-            path.write(UInt64(truncatingIfNeeded: index) << 40 | batch.id.low & 0xFF_FFFF_FFFF)
-            row.live(
-                column: mutations, timestamp: timestamp, path: path.span, value: bytes.span.bytes, to: &writer)
+            let high: UInt64 = 1 << 63 | batch.id.timestamp
+            let low: UInt64 = UInt64(truncatingIfNeeded: index) << 40 | batch.id.low & 0xFF_FFFF_FFFF
+            withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) { (path: UnsafeRawBufferPointer) in
+                row.live(
+                    column: mutations, timestamp: timestamp, path: path.bytes, value: bytes.span.bytes, to: &writer)
+            }
         }
         if version > mutations { writeVersion(&row, timestamp, &writer) }
         row.finish(&writer)
@@ -74,9 +74,9 @@ package struct BatchTable: Sendable {
     }
 
     private func writeVersion(_ row: inout RowWriter, _ timestamp: Int64, _ writer: inout ByteWriter) {
-        var value = ByteWriter(capacity: 4)
-        value.write(BatchTable.formatVersion)
-        row.live(column: version, timestamp: timestamp, value: value.span, to: &writer)
+        withUnsafeBytes(of: BatchTable.formatVersion.bigEndian) { (value: UnsafeRawBufferPointer) in
+            row.live(column: version, timestamp: timestamp, value: value.bytes, to: &writer)
+        }
     }
 
     func removing(_ batch: UUID, at timestamp: Int64, nowSeconds: Int64) -> [UInt8] {

@@ -60,7 +60,7 @@ package struct BatchlogEndpoints {
 
     package mutating func take() -> NodeID? {
         guard let index = nextIndex else { return nil }
-        nodes.insert(nodes.remove(at: index), at: takenCount)
+        for position in (takenCount..<index).reversed() { nodes.swapAt(position, position + 1) }
         takenCount += 1
         return nodes[takenCount - 1].id
     }

@@ -48,6 +48,7 @@ final class BatchlogResponseCollector: ReplyReceiver, @unchecked Sendable {
 
     func recordStored(at node: NodeID) {
         invariant(isAwaited(node), "an endpoint of the batchlog counts once")
+        stored.reserveCapacity(expectedCount)
         stored.append(node)
         if storedCount == expectedCount { finish(.stored) } else { firstStoredNanoseconds = time.monotonicNanoseconds }
     }

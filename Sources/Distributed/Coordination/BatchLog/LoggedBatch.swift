@@ -40,7 +40,7 @@ final class LoggedBatch: @unchecked Sendable {
     func start() {
         // A single partition is atomic anyway.
         guard writes.count > 1 else {
-            return send(at: level, .simple) { [self] in end($0.lazy.compactMap(\.self).first) }
+            return send(at: level, .simple) { [self] in end($0.first) }
         }
         do { try coordinator.checkAvailability(writes, level) } catch { return end(error) }
         store()
@@ -126,12 +126,12 @@ final class LoggedBatch: @unchecked Sendable {
         let attempted: Consistency =
             level == .any && (try? coordinator.checkAvailability(writes, .one)) != nil ? .one : level
         send(at: attempted, .batch) { [self] failures in
-            for case let failure? in failures {
+            for failure in failures {
                 let stored: CoordinationFailure = LoggedBatch.failureAfterStoring(failure)
                 // At ANY, the batchlog entry takes the place of a hint.
                 guard attempted != level, case .writeTimedOut = stored else { return end(stored) }
             }
-            if attempted != .any, failures.allSatisfy({ $0 == nil }), let (id, collector) = entry {
+            if attempted != .any, failures.isEmpty, let (id, collector) = entry {
                 coordinator.removeFromBatchlog(id, collector.endpoints, trace)
             }
             end(nil)
@@ -139,7 +139,7 @@ final class LoggedBatch: @unchecked Sendable {
     }
 
     private func send(
-        at level: Consistency, _ kind: WriteKind, _ ended: @escaping @Sendable ([CoordinationFailure?]) -> Void
+        at level: Consistency, _ kind: WriteKind, _ ended: @escaping @Sendable ([CoordinationFailure]) -> Void
     ) {
         coordinator.writes.write(
             writes, level, kind, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace

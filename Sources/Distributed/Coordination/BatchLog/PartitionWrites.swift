@@ -30,11 +30,11 @@ package final class PartitionWrites: Sendable {
 
     /// Performs all writes and waits for them.
     ///
-    /// - Returns: The failure of each write in input order, or nil where it succeeded.
+    /// - Returns: The failures, in the order of their writes.
     package func write(
         _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind,
         ticket: WriteTicket = WriteTicket(.client), timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
-    ) async -> [CoordinationFailure?] {
+    ) async -> [CoordinationFailure] {
         await withUnsafeContinuation { waiter in
             write(writes, level, kind, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace) {
                 waiter.resume(returning: $0)
@@ -46,9 +46,11 @@ package final class PartitionWrites: Sendable {
     func write(
         _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind, ticket: WriteTicket,
         timeoutMilliseconds: UInt32,
-        trace: RequestTrace?, _ completion: @escaping @Sendable ([CoordinationFailure?]) -> Void
+        trace: RequestTrace?, _ completion: @escaping @Sendable ([CoordinationFailure]) -> Void
     ) {
-        WriteFanOut.run(writes.map(\.token), on: node) { [writers] index, shard, observer in
+        WriteFanOut.run(count: writes.count, on: node) {
+            writes[$0].token
+        } start: { [writers] index, shard, observer in
             let (write, writer): (PartitionWrite, WriteCoordinator) = (writes[index], writers[shard])
             let plan: ReplicaPlan = try writer.view.plan(for: write.replication, write.token)
             let table: TableStore? = UUID(write.mutation.span.bytes).flatMap { writer.replica.store.table($0) }
@@ -58,10 +60,8 @@ package final class PartitionWrites: Sendable {
                 timeoutMilliseconds: timeoutMilliseconds, observer: observer, tag: UInt64(index), trace: trace)
         } completion: { errors in
             completion(
-                errors.map { error in
-                    error.map {
-                        $0 as? CoordinationFailure ?? .writeFailed(kind, level, received: 0, required: 1, failures: [:])
-                    }
+                errors.map {
+                    $0 as? CoordinationFailure ?? .writeFailed(kind, level, received: 0, required: 1, failures: [:])
                 })
         }
     }

@@ -229,7 +229,7 @@ package final class ChangeCapture: @unchecked Sendable {
         if ticket.origin == .repair { return level != nil }
         // An abandoned decision would block its partition at LOCAL_SERIAL for as long as another datacenter is down.
         guard level == .localQuorum, ticket.origin == .paxos, let madeAt = ticket.madeAt else { return false }
-        return madeAt < stamper.wall.agreed - PaxosCoordinator.commitMicroseconds
+        return madeAt < stamper.wall.agreed - PropagationDelay.commitMicroseconds
     }
 
     /// False for rows that are only being copied between replicas.

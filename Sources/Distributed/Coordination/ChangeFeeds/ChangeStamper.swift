@@ -35,7 +35,7 @@ package struct ChangeStamper {
     }
 
     /// Holds the time of an already stamped change. Returns nil if the change has no stamp.
-    func resume(_ change: [UInt8]) -> PendingChange? {
+    package func resume(_ change: [UInt8]) -> PendingChange? {
         guard let layout = try? ChangeLayout(change.span.bytes), let stamp = layout.stamp else { return nil }
         clock.hold(stamp.time)
         return PendingChange(change, layout, stamp, clock: clock)

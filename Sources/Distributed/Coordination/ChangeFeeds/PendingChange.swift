@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 import DataModel
 import Primitives
 
@@ -8,7 +8,7 @@ import Primitives
 package final class PendingChange {
     package let bytes: [UInt8]
     /// Replicas whose hints are deferred until it is known whether quorums have the change.
-    var missingReplicas: [NodeID] = []
+    package var missingReplicas: [NodeID] = []
     private let layout: ChangeLayout
     private let stamp: ChangeStamp
     private var clock: ChangeClock?
@@ -22,7 +22,7 @@ package final class PendingChange {
     package func end() { clock.take()?.release(stamp.time) }
 
     /// Ends a change that was sent to its replicas.
-    func end(_ plan: ReplicaPlan, _ quorum: WriteQuorum) {
+    package func end(_ plan: ReplicaPlan, _ quorum: WriteQuorum) {
         if quorum.confirmed != plan.allPositions, quorum.rule.isMet(by: quorum.confirmed), case let bytes = bytes,
             let table = UUID(bytes.span.bytes)
         {
@@ -33,7 +33,7 @@ package final class PendingChange {
 
     /// Returns the change as a hint. It is marked as published if neither readers at QUORUM nor those in the replica's
     /// datacenter depend on the hint.
-    func hint(for node: NodeID, _ plan: ReplicaPlan, confirmed: UInt64) -> [UInt8] {
+    package func hint(for node: NodeID, _ plan: ReplicaPlan, confirmed: UInt64) -> [UInt8] {
         guard let position = plan.set.position(of: node), plan.writeRule(.quorum).isMet(by: confirmed) else {
             return bytes
         }

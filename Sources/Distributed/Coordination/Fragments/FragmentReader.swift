@@ -156,7 +156,8 @@ package struct FragmentReader: Sendable {
 extension ReplicaShard {
     /// Reads a command of this shard for one time slice. Returns the position up to which the commit log must be durable
     /// before anybody sees the rows, or nil if the read has not ended.
-    func readInline(_ command: ReadCommand, of table: TableStore, into consumer: any RowConsumer) throws -> LogPosition?
+    package func readInline(_ command: ReadCommand, of table: TableStore, into consumer: any RowConsumer) throws
+        -> LogPosition?
     {
         if let address = RowAddress(of: command), let finder = RowFinder(table, on: self, for: consumer) {
             defer { finder.releaseMemory() }
@@ -176,7 +177,7 @@ extension ReplicaShard {
 
     /// Reads this shard's part of a command, and returns once that is durable. Returns true if no more rows are needed.
     @discardableResult
-    func read(_ command: ReadCommand, of id: UUID, into consumer: any RowConsumer, endsInside: Bool = false)
+    package func read(_ command: ReadCommand, of id: UUID, into consumer: any RowConsumer, endsInside: Bool = false)
         async throws -> Bool
     {
         guard let table = store.table(id) else { throw ReplicaError.unknownTable(id) }

@@ -62,7 +62,7 @@ package final class PageWriter: @unchecked Sendable {
     private static var maximumByteLimit: Int { internalLimit(16 << 20, small: 400) }
     private var byteLimit: Int
     /// Set for a page that a task reads on behalf of a client.
-    var admission: ReplicaAdmission?
+    package var admission: ReplicaAdmission?
     /// The memory that `admission` has counted.
     var countedByteCount: Int = 0
     package var trace: RequestTrace?

@@ -116,7 +116,7 @@ package final class ReadCoordinator: @unchecked Sendable {
                 request: request, plan: plan, level: level, timeoutMilliseconds: remainingMilliseconds, trace: trace,
                 isLast: isLast, clipsRanges: request.clipsRanges && view.messages.formats >= .indexExpiry,
                 repairDeadlineSeconds: host.time.wallSeconds + Int64(remainingMilliseconds / 1_000)
-                    + Round.repairSlackSeconds)
+                    + ReadRepair.slackSeconds)
             do {
                 if let page = try await self.page(round, policy, without: refusing | excluded) { return page }
             } catch let dropout as ReplicaDropout {
@@ -196,8 +196,6 @@ package final class ReadCoordinator: @unchecked Sendable {
         let clipsRanges: Bool
         /// No rows are sent after this: they may have been deleted and purged while this node was paused.
         let repairDeadlineSeconds: Int64
-
-        static let repairSlackSeconds: Int64 = 30
     }
 
     /// Returns the replicas to read from, best first: as many eligible ones as the consistency level needs.

@@ -9,7 +9,7 @@ package struct StoredTimes: Sendable, Equatable {
     /// Covers rows and range deletions.
     private var rows: Int64 = .min
     /// Whether a cell or a row marker has a TTL.
-    private(set) var hasExpiringCells: Bool = false
+    package private(set) var hasExpiringCells: Bool = false
     private var onlyRows: Set<[UInt8]>?
 
     package init() {}

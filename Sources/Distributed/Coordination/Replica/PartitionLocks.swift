@@ -11,7 +11,7 @@ package final class PartitionLocks {
     /// `Sendable` is unchecked because it is used only on the loop of its locks.
     private final class LockWaiter: @unchecked Sendable {
         var since: Int64 = .max
-        var guest: RoundGuest?
+        var guest: AnyObject?
         /// Nil once it has ended.
         var completion: ((Bool) -> Void)?
         var timer: (any LoopTimer)?
@@ -42,8 +42,8 @@ package final class PartitionLocks {
     /// Waits for a lock that is held. The completion runs as a job of its own, and not inside the holder's `leave`.
     ///
     /// - Parameter completion: receives false on timeout, or if the holder takes `guest` out of the queue.
-    func queue(
-        for token: Token, since: Int64 = .max, as guest: RoundGuest? = nil, within limit: Duration, on loop: any Loop,
+    package func queue(
+        for token: Token, since: Int64 = .max, as guest: AnyObject? = nil, within limit: Duration, on loop: any Loop,
         _ completion: @escaping @Sendable (Bool) -> Void
     ) {
         addWaiter(token, since: since, guest, within: limit, on: loop) { hasEntered in
@@ -52,7 +52,7 @@ package final class PartitionLocks {
     }
 
     private func addWaiter(
-        _ token: Token, since: Int64, _ guest: RoundGuest?, within limit: Duration, on loop: any Loop,
+        _ token: Token, since: Int64, _ guest: AnyObject?, within limit: Duration, on loop: any Loop,
         _ completion: @escaping (Bool) -> Void
     ) {
         invariant(isHeld(token), "a request waits only for a lock that is held")
@@ -63,21 +63,20 @@ package final class PartitionLocks {
         waiting[token]?.insert(waiter, at: earlier.map { $0 + 1 } ?? 0)
     }
 
-    func enterIfFree(_ token: Token) -> Bool {
+    package func enterIfFree(_ token: Token) -> Bool {
         guard let queue = waiting.updateValue([], forKey: token) else { return true }
         waiting[token] = queue
         return false
     }
 
-    func isHeld(_ token: Token) -> Bool { !waiting.isEmpty && waiting[token] != nil }
+    package func isHeld(_ token: Token) -> Bool { !waiting.isEmpty && waiting[token] != nil }
 
-    /// Removes the oldest waiters that can share the holder's round.
-    func takeGuests(of token: Token, limit: Int, where canShare: (RoundGuest) -> Bool) -> [RoundGuest] {
+    /// Removes the oldest waiters that the holder can serve along with its own request.
+    package func takeGuests<Guest: AnyObject>(of token: Token, limit: Int, where canShare: (Guest) -> Bool) -> [Guest] {
         guard let queue = waiting[token], !queue.isEmpty else { return [] }
-        var guests: [RoundGuest] = []
+        var guests: [Guest] = []
         for waiter in queue where guests.count < limit {
-            guard let guest = waiter.guest, canShare(guest) else { continue }
-            guest.isTaken = true
+            guard let guest = waiter.guest as? Guest, canShare(guest) else { continue }
             guests.append(guest)
             waiter.end(false)
         }

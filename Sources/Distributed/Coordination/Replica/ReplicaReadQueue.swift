@@ -1,13 +1,17 @@
 import Cluster
 import DataModel
-import Environment
-import Storage
+package import Environment
+package import Storage
 
 /// The permit and the deadline of a read on a replica.
 package struct ReplicaAdmission: Sendable {
-    let permit: ReadPermit
+    package let permit: ReadPermit
     let deadline: UInt64
     let time: any TimeSource
+
+    package init(permit: ReadPermit, deadline: UInt64, time: any TimeSource) {
+        (self.permit, self.deadline, self.time) = (permit, deadline, time)
+    }
 
     /// Counts memory, and waits until the read may take more.
     func use(_ byteCount: Int) async throws(StorageError) {
@@ -15,7 +19,7 @@ package struct ReplicaAdmission: Sendable {
         try checkDeadline()
     }
 
-    func expect(_ byteCount: Int) async throws(StorageError) {
+    package func expect(_ byteCount: Int) async throws(StorageError) {
         guard await permit.expect(byteCount, until: deadline) else { throw .overloaded }
     }
 

@@ -2,7 +2,7 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
-import Storage
+package import Storage
 
 extension ReplicaShard {
     /// Like `apply`, for a row that this node writes to a system table. It starts a task only if it must wait for space.
@@ -24,16 +24,29 @@ extension ReplicaShard {
             }
             return
         }
-        if store.log.acknowledgeable >= position { return completion(nil) }
-        if let failure = store.log.failure { return completion(.storage(failure)) }
-        let tag: UInt64 = completions.add { end in
+        if store.isDurable(position) { return completion(nil) }
+        whenDurable(position) { end in
             switch end {
             case .durable: completion(nil)
             case .failed(let failure): completion(.storage(failure))
             case .timedOut: completion(.storage(.overloaded))
             }
         }
-        durability.add(position, completions, tag: tag)
+    }
+
+    /// Calls `completion`, possibly before this returns, once the write at `position` may be acknowledged or never will be.
+    ///
+    /// - Parameter timeoutMilliseconds: as in `wait`; nil to wait without a limit.
+    package func whenDurable(
+        _ position: LogPosition, timeoutMilliseconds: UInt32? = nil, _ completion: @escaping (DurabilityOutcome) -> Void
+    ) {
+        if store.isDurable(position) { return completion(.durable) }
+        if let failure = store.log.failure { return completion(.failed(failure)) }
+        let tag: UInt64 = completions.add(completion)
+        guard let timeoutMilliseconds else { return durability.add(position, completions, tag: tag) }
+        if !wait(for: position, completions, tag: tag, timeoutMilliseconds: timeoutMilliseconds) {
+            completions.writeEnded(tag, .durable)
+        }
     }
 }
 

@@ -1,12 +1,12 @@
-import Cluster
+package import Cluster
 import DataModel
 import Environment
-import Primitives
+package import Primitives
 import Storage
 
 extension ReplicaShard {
     /// Has the replicas of a plan record a group. Returns whether enough of them have confirmed it.
-    func recordGroup(
+    package func recordGroup(
         _ mutations: [[UInt8]], on plan: ReplicaPlan, _ rule: ConsistencyRequirement, within limit: Duration
     ) async -> Bool {
         let (view, loop): (ClusterView, any Loop) = (admission.view, store.loop)
@@ -26,9 +26,9 @@ extension ReplicaShard {
             guard
                 link.begin(
                     .paxosRecordGroup, for: collector, tag: UInt64(position),
-                    timeoutMilliseconds: limit.paxosMilliseconds) == .ready
+                    timeoutMilliseconds: limit.messageMilliseconds) == .ready
             else {
-                collector.failed(position, node, .nodeDown)
+                collector.fail(position)
                 continue
             }
             link.output.write(body)
@@ -41,7 +41,7 @@ extension ReplicaShard {
     /// Has a further replica record a group that only one node has recorded, because that node's crash would lose the record.
     ///
     /// A failure is ignored: the group is applied in any case, and its writes report the replicas that have failed.
-    func recordGroup(
+    package func recordGroup(
         _ mutations: [[UInt8]], besides holder: NodeID, within limit: Duration, plan: (Int) -> ReplicaPlan?
     ) async {
         for (index, mutation) in mutations.enumerated() {
@@ -59,7 +59,7 @@ extension ReplicaShard {
     }
 
     /// Whether a backup needs the groups that write to a table.
-    func recordsGroups(of table: UUID) -> Bool {
+    package func recordsGroups(of table: UUID) -> Bool {
         admission.view.messages.formats >= .wholeTransactions
             && recorders.all.contains { $0.isRecording(table, on: store.loop.index) }
     }

@@ -31,7 +31,7 @@ public enum ReplicaError: Error, Equatable, Sendable {
 
 extension ReplicaError {
     /// Wraps what a read into a page has thrown.
-    init(reading error: any Error) {
+    package init(reading error: any Error) {
         self = error as? ReplicaError ?? .storage(error as? StorageError ?? .overloaded)
     }
 
@@ -67,10 +67,10 @@ public final class ReplicaShard: @unchecked Sendable {
 
     package let store: ShardStore
     package let host: Host
-    let admission: WriteAdmission
+    package let admission: WriteAdmission
     /// Notified of discarded mutations, so that repair restores their rows if they are still live.
-    let missed: MissedWrites?
-    let repairWatermark: RepairWatermark
+    package let missed: MissedWrites?
+    package let repairWatermark: RepairWatermark
     /// The stages that this replica was created with and that have not been bound yet.
     private var unboundStages: WriteStages
     /// Performs the feed stage; nil for a replica without it.
@@ -392,7 +392,8 @@ public final class ReplicaShard: @unchecked Sendable {
     }
 
     /// As `writeImmediately`, but it also returns nil if `applyWhenAdmitted` may succeed after a wait.
-    func writeUnlessWaiting(_ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket) throws(ReplicaError)
+    package func writeUnlessWaiting(_ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket)
+        throws(ReplicaError)
         -> LogPosition?
     {
         do { return try writeImmediately(mutation, to: table, ticket) } catch {
@@ -406,7 +407,7 @@ public final class ReplicaShard: @unchecked Sendable {
     /// Hot: once per write.
     ///
     /// - Returns: Its position in the commit log, which must be durable before it is acknowledged. Nil, with nothing
-    ///   applied, if the table has the views stage; the write then needs `applyWhenAdmitted`.
+    ///   applied, if the table has the views stage; the write then needs `writeWithViews` or `applyWhenAdmitted`.
     /// - Throws: if `WriteAdmission`, the feed or storage rejects the mutation, in which case nothing was applied.
     public func writeImmediately(
         _ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket
@@ -422,7 +423,8 @@ public final class ReplicaShard: @unchecked Sendable {
         } catch { throw .storage(error) }
     }
 
-    private func write(
+    /// Passes a mutation from the last stage to storage, with the view updates for the same commit log record. It does not wait.
+    package func write(
         _ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket,
         with derived: [(mutation: [UInt8], table: TableStore)]
     ) throws(ReplicaError) -> LogPosition {
@@ -432,7 +434,11 @@ public final class ReplicaShard: @unchecked Sendable {
         }
         do throws(StorageError) {
             if derived.isEmpty { return try store.apply(mutation.span.bytes, to: table) }
-            return try store.apply(together: [(mutation, table)] + derived)
+            var all: [(mutation: [UInt8], table: TableStore)] = []
+            all.reserveCapacity(1 + derived.count)
+            all.append((mutation, table))
+            all += derived
+            return try store.apply(together: all)
         } catch { throw .storage(error) }
     }
 

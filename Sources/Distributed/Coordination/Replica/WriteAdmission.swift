@@ -2,7 +2,7 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
-import Storage
+package import Storage
 import Synchronization
 
 /// The rules that a mutation must pass at the moment when a replica applies it, whatever its origin.
@@ -18,18 +18,18 @@ import Synchronization
 /// | A hint is younger than every tombstone that may have been purged. | `obsolete` |
 ///
 /// Confined to the shard's loop.
-final class WriteAdmission {
+package final class WriteAdmission {
     let fence = ShardFence()
-    let view: ClusterView
-    let truncations: TruncationTimes?
+    package let view: ClusterView
+    package let truncations: TruncationTimes?
     private let time: any TimeSource
-    let byteLimit: Int
+    package let byteLimit: Int
     /// A cache of the tables' truncation stamps, valid while the fence has the version `stampsVersion`.
     private var stamps: [UUID: Int64] = [:]
     private var stampsVersion = 0
 
     /// How long the nodes of one truncation may take to reach it: the default `truncate_request_timeout`.
-    static let truncationMicroseconds: Int64 = 60_000_000
+    package static let truncationMicroseconds: Int64 = 60_000_000
 
     init(view: ClusterView, truncations: TruncationTimes?, byteLimit: Int, time: any TimeSource) {
         self.view = view
@@ -68,7 +68,7 @@ final class WriteAdmission {
 
     /// Whether a placement epoch is still valid. The ring barrier waits for writes with several replicas and then
     /// rejects older epochs. It does not see writes to a sole replica, which therefore need the current placement.
-    func isPlacementValid(_ epoch: UInt64, _ isSoleReplica: Bool) -> Bool {
+    package func isPlacementValid(_ epoch: UInt64, _ isSoleReplica: Bool) -> Bool {
         isSoleReplica ? epoch == view.placementEpoch : epoch >= view.messages.requiredEpoch
     }
 
@@ -135,7 +135,7 @@ final class WriteAdmission {
 
     /// Whether a Paxos value may derive from truncated rows, or from those of a dropped table that had this ID. The
     /// commit of such a value is discarded, so its proposal must be rejected too.
-    func isPaxosValueOvertaken(_ known: Int64?, in table: TableStore) -> Bool {
+    package func isPaxosValueOvertaken(_ known: Int64?, in table: TableStore) -> Bool {
         // No replica misses a recreation permanently, so this needs no time limit.
         if let known, known < table.definition.recreatedAtMicroseconds { return true }
         return isOvertaken(known, in: table.id)
@@ -185,7 +185,7 @@ final class WriteAdmission {
     }
 
     /// Whether a replica may have purged a tombstone that was written after a time, in microseconds since 1970.
-    func mayHavePurged(_ table: TableStore, since time: Int64) -> Bool {
+    package func mayHavePurged(_ table: TableStore, since time: Int64) -> Bool {
         table.definition.options.purgesImmediately || time < graceStart(of: table)
     }
 }

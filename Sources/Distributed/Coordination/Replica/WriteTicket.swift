@@ -40,7 +40,7 @@ public struct WriteTicket: Hashable, Sendable {
     package var isReapplied: Bool = false
     /// Whether the mutation is a Paxos decision that another replica has already committed. No client waits for this
     /// write.
-    var isCatchUp: Bool = false
+    package var isCatchUp: Bool = false
 
     static var byteCount: Int { 25 }
 

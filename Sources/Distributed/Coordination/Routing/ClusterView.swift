@@ -21,7 +21,7 @@ public final class ClusterView: @unchecked Sendable {
     private var plans: [ObjectIdentifier: ReplicaPlan] = [:]
     private var rings: [ObjectIdentifier: RingPlans] = [:]
     /// Caches the last placement lookup, which a batch or a lightweight transaction repeats many times.
-    private var lastPlacement: (keyspace: String, replication: [String: String], placement: Placement)?
+    private var lastPlacement: (table: TableReplication, placement: Placement)?
     /// A small cache of plans, indexed by address bits of their replica sets. Most requests use only a few sets.
     private var recent = InlineArray<8, ReplicaPlan?>(repeating: nil)
 
@@ -38,7 +38,7 @@ public final class ClusterView: @unchecked Sendable {
     }
 
     /// Ranks some positions of a plan by health.
-    func ranking(_ candidates: UInt64, of plan: ReplicaPlan, for group: ConsistencyRequirement.Group? = nil)
+    package func ranking(_ candidates: UInt64, of plan: ReplicaPlan, for group: ConsistencyRequirement.Group? = nil)
         -> ReplicaRanking
     {
         ReplicaRanking(candidates, of: plan, for: group, self)
@@ -108,11 +108,13 @@ public final class ClusterView: @unchecked Sendable {
 
     /// Returns a table's placement in the current topology.
     package func placement(of table: TableReplication) throws(ReplicationError) -> Placement {
-        if let last = lastPlacement, last.keyspace == table.keyspace, last.replication == table.replication {
+        if let last = lastPlacement,
+            last.table === table || last.table.keyspace == table.keyspace && last.table.replication == table.replication
+        {
             return last.placement
         }
         let placement: Placement = try topology.placement(forKeyspace: table.keyspace, replication: table.replication)
-        lastPlacement = (table.keyspace, table.replication, placement)
+        lastPlacement = (table, placement)
         return placement
     }
 

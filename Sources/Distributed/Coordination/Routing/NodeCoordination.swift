@@ -14,12 +14,11 @@ public final class ShardCoordination: @unchecked Sendable {
     public let writes: WriteCoordinator
     package let reads: ReadCoordinator
     public let rowReads: RowReads
-    package let paxos: PaxosCoordinator
     package let counters: CounterCoordinator
     package let batches: BatchCoordinator
 
     init(
-        _ writes: WriteCoordinator, _ paxos: PaxosCoordinator, _ batches: BatchCoordinator, node: NodeReplica,
+        _ writes: WriteCoordinator, _ batches: BatchCoordinator, node: NodeReplica,
         host: Host, generation: Int32
     ) {
         let view: ClusterView = writes.view
@@ -30,7 +29,6 @@ public final class ShardCoordination: @unchecked Sendable {
         self.batches = batches
         self.reads = ReadCoordinator(view: view, node: node, host: host, loop: loop)
         self.rowReads = RowReads(view: view, replica: writes.replica)
-        self.paxos = paxos
         self.counters = CounterCoordinator(
             view: view, replica: writes.replica, writes: writes, host: host, generation: generation)
     }
@@ -94,7 +92,7 @@ package final class NodeCoordination: Sendable {
                 counterWriteTimeout: counterWriteTimeout)
         }
 
-        func makeHintWriter(_ replica: ReplicaShard) -> ShardHintWriter {
+        package func makeHintWriter(_ replica: ReplicaShard) -> any HintSink {
             ShardHintWriter(store: hints, replica: replica, missed: missed)
         }
     }
@@ -106,19 +104,15 @@ package final class NodeCoordination: Sendable {
     package let tables: TableDirectory
     package let batchLog: BatchLog
     package let truncation: TruncationCoordinator
-    package let transactions: TransactionCoordinator
-    package let intents: IntentBarrier
     package let lag: MetadataLag
     private let verbs: [ReplicaVerbs]
     private let rowVerbs: [RowReadVerb]
 
     /// - Parameters:
-    ///   - paxos: the table that stores this node's Paxos state.
     ///   - writeTimeout: how long a write waits for the local commit log; counters use `counterWriteTimeout`.
     ///   - batchLog: the batchlog replay options, except for the age at which batches become stale.
     package init(
-        _ services: Services, engine: StorageEngine, topology: Topology, paxos: PaxosTable,
-        writeTimeout: Duration = .seconds(2),
+        _ services: Services, engine: StorageEngine, topology: Topology, writeTimeout: Duration = .seconds(2),
         counterWriteTimeout: Duration = .seconds(5), batchLog: BatchLog.Options = BatchLog.Options()
     ) {
         let host: Host = services.host
@@ -154,22 +148,11 @@ package final class NodeCoordination: Sendable {
             local: services.local, engine: engine, times: truncations, clock: services.clock,
             messenger: services.messages,
             liveness: services.liveness, host: host)
-        let paxosReplicas: [PaxosReplica] = zip(replica.shards, views).map { shard, view in
-            let placement = PaxosPlacement(
-                view: view, tables: { tables.find($0) }, applied: services.applied, loop: shard.store.loop)
-            return PaxosReplica(shard: shard, table: paxos, placement: placement, lag: lag)
-        }
-        self.shards = zip(writers, paxosReplicas).map { writer, paxosReplica in
+        self.shards = writers.map { writer in
             let loop: any Loop = writer.replica.store.loop
-            let paxos = PaxosCoordinator(
-                view: writer.view, replica: paxosReplica, hints: services.makeHintWriter(writer.replica),
-                host: host, loop: loop)
             let batches = BatchCoordinator(view: writer.view, loop: loop, log: log, writes: writes, host: host)
-            return ShardCoordination(
-                writer, paxos, batches, node: replica, host: host, generation: services.generation)
+            return ShardCoordination(writer, batches, node: replica, host: host, generation: services.generation)
         }
-        self.transactions = TransactionCoordinator(TransactionResolver(shards.map(\.paxos), replica.slices, host))
-        self.intents = IntentBarrier(transactions.sweeper, shards.map(\.paxos), services.messages, host)
         self.verbs = ReplicaVerbs.register(on: services.messages.shards, replica, host)
         self.rowVerbs = RowReadVerb.register(on: services.messages.shards, replica)
         register()
@@ -183,9 +166,6 @@ package final class NodeCoordination: Sendable {
             on: services.messages.shards, replica, shards.map(\.counters), views: shards.map(\.view),
             tables: { tables.find($0) }, services.host)
         BatchVerbs.register(on: services.messages.shards, batchLog, services.host)
-        PaxosVerbs.register(on: services.messages.shards, replica, shards.map(\.paxos.replica), services.host)
-        intents.register()
-        truncation.barrier.set(intents)
         truncation.register()
         let view: ClusterView = shards[0].view
         let transfer = HintTransfer(store: services.hints, missed: services.missed, node: replica) { node in
@@ -195,12 +175,6 @@ package final class NodeCoordination: Sendable {
             try await replica.apply(hint)
         }
         services.messages.onEpochBehind { [lag] in lag.observe($0) }
-    }
-
-    /// Stops finishing the batches and transactions that other coordinators have abandoned.
-    package func stopReplays() async {
-        await batchLog.stop()
-        await transactions.sweeper.stop()
     }
 
     /// Records the schema's recreated tables as truncations, for hints, batches and Paxos state. Called before

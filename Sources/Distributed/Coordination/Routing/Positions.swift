@@ -1,10 +1,10 @@
 /// The positions of a replica set whose bits are set in a mask, ascending.
-struct Positions: Sequence, IteratorProtocol {
+package struct Positions: Sequence, IteratorProtocol {
     private var rest: UInt64
 
-    init(_ mask: UInt64) { self.rest = mask }
+    package init(_ mask: UInt64) { self.rest = mask }
 
-    mutating func next() -> Int? {
+    package mutating func next() -> Int? {
         guard rest != 0 else { return nil }
         defer { rest &= rest &- 1 }
         return rest.trailingZeroBitCount

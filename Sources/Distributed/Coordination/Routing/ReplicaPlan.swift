@@ -14,7 +14,7 @@ public final class ReplicaPlan {
     public let allPositions: UInt64
     public let readers: UInt64
     /// The positions in each remote datacenter with several replicas. One of them relays mutations to the others.
-    let remoteGroups: [UInt64]
+    package let remoteGroups: [UInt64]
     /// The epoch of the placement that the plan was made from.
     public let placement: UInt64
     let counts: ReplicaCounts
@@ -160,7 +160,7 @@ public final class ReplicaPlan {
 
     /// Returns the data-lane link to a replica. Hot: once per message.
     @inline(__always)
-    func link(at position: Int, of messages: @autoclosure () -> ShardMessages) -> PeerLink {
+    package func link(at position: Int, of messages: @autoclosure () -> ShardMessages) -> PeerLink {
         links[position] ?? findLink(at: position, of: messages())
     }
 

@@ -6,7 +6,7 @@ import Cluster
 /// Valid for the current iteration of its loop.
 ///
 /// Hot: once per loop iteration and replica set. It does not allocate.
-struct ReplicaRanking {
+package struct ReplicaRanking {
     private let plan: ReplicaPlan
     private let view: ClusterView
     private let candidates: UInt64
@@ -48,7 +48,7 @@ struct ReplicaRanking {
     var order: [Int] { Positions(candidates).map { (key($0), $0) }.sorted(by: <).map(\.1) }
 
     /// The candidates without any penalty, which are equally good choices.
-    var healthy: UInt64 { positions { penalty($0) == 0 } }
+    package var healthy: UInt64 { positions { penalty($0) == 0 } }
 
     /// The candidates that are not worth waiting for if another can answer instead.
     var farBehind: UInt64 { positions { lag($0) >= PeerCondition.farBehindNanoseconds } }
@@ -101,7 +101,7 @@ struct ReplicaRanking {
     }
 
     /// Returns the candidates among `awaited` that are far behind, if the other candidates can meet a requirement.
-    func replaceable(of awaited: UInt64, under rule: ConsistencyRequirement) -> UInt64 {
+    package func replaceable(of awaited: UInt64, under rule: ConsistencyRequirement) -> UInt64 {
         let behind: UInt64 = farBehind
         return rule.isMet(by: candidates & ~behind) ? awaited & behind : 0
     }

@@ -3,7 +3,9 @@ package import DataModel
 package import Primitives
 
 /// The replication settings of one table: what is needed to write to it without a statement.
-package struct TableReplication: Sendable {
+///
+/// A class, because each message and each part of a batch looks it up.
+package final class TableReplication: Sendable {
     package let keyspace: String
     /// The replication map of the table's keyspace, and the replica counts derived from it.
     package let replication: [String: String]

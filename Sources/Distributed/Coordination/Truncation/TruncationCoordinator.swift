@@ -39,6 +39,13 @@ package enum TruncationFailure: Error, Sendable, Equatable, CustomStringConverti
 ///
 ///     request := table (16) · stamp i64        response := nothing | stamp i64, the known stamp that is not older
 package final class TruncationCoordinator: Sendable {
+    /// Ends the open transactions of a table, and keeps new ones out until `lift` is called. `failures` has the members that may
+    /// still have some.
+    package typealias TransactionFence =
+        @Sendable (UUID, _ timeout: Duration) async -> (
+            failures: [(member: Member, error: any Error)], lift: @Sendable () -> Void
+        )?
+
     /// Pauses the writes to a table if they must not overlap its truncation, and returns a closure that resumes them
     /// before the deadline. Throws if the writes in progress have not finished by then.
     package typealias WritePause =
@@ -59,7 +66,7 @@ package final class TruncationCoordinator: Sendable {
     private let host: Host
     private let emptied = Hook<@Sendable (UUID) async throws -> Void>()
     private let willEmpty: Hook<@Sendable (UUID) async -> Void> = Hook()
-    let barrier: Hook<IntentBarrier> = Hook()
+    package let fencing: Hook<TransactionFence> = Hook()
     private let pausing: Hook<WritePause> = Hook()
     /// For each table that is being truncated here, its gate and how many truncations hold or await it.
     private let gates: Mutex<[UUID: (gate: SerialGate, count: Int)]> = Mutex([:])
@@ -157,11 +164,11 @@ package final class TruncationCoordinator: Sendable {
         } catch {
             throw error as? TruncationFailure ?? .timedOut(received: 0)
         }
-        let lease: IntentBarrier.Lease? = await barrier.function?.raise(
-            on: [table], timeout: deadline.remaining(host.time))
+        let fence: (failures: [(member: Member, error: any Error)], lift: @Sendable () -> Void)? =
+            await fencing.function?(table, deadline.remaining(host.time))
         var failure: TruncationFailure?
         do throws(TruncationFailure) {
-            if let failures = lease?.failures, !failures.isEmpty {
+            if let failures = fence?.failures, !failures.isEmpty {
                 for case (let member, MessageFailure.refused(_, _, let reason)) in failures {
                     throw .failed(at: member.internode, reason: reason)
                 }
@@ -169,7 +176,7 @@ package final class TruncationCoordinator: Sendable {
             }
             for id in [table] + views { try await truncate(id, on: members, by: deadline) }
         } catch { failure = error }
-        barrier.function?.lift(lease)
+        fence?.lift()
         await resume?()
         if let failure { throw failure }
     }

@@ -46,6 +46,9 @@ package struct ReadRepair: Sendable, Hashable {
     /// A mutation or a bare table ID. Every mutation starts with its table ID.
     package var mutation: [UInt8]
 
+    /// How long after the timeout of their read its rows may still be sent as a repair.
+    package static var slackSeconds: Int64 { 30 }
+
     private static let tableByteCount = 16
 
     package init(_ span: TruncationSpan, _ mutation: [UInt8]) {

@@ -1,5 +1,5 @@
 package import Cluster
-import DataModel
+package import DataModel
 package import Environment
 package import Primitives
 import Synchronization
@@ -98,7 +98,7 @@ package final class TruncationTimes: Sendable {
     ///
     /// A node that joined after a truncation knows only its stamp. The local time of a recreation is ignored: a node
     /// that was down learns of it late, after values have been decided for the new table.
-    func paxosCutoff(of table: TableDefinition) -> Int64? {
+    package func paxosCutoff(of table: TableDefinition) -> Int64? {
         guard let entry = state.withLock({ $0.entries[table.id] }) else { return nil }
         return entry.started == table.recreatedAtMicroseconds ? entry.started : max(entry.microseconds, entry.started)
     }
@@ -167,7 +167,7 @@ package final class TruncationTimes: Sendable {
     package func started(_ table: UUID) -> Int64 { state.withLock { $0.entries[table]?.started ?? 0 } }
 
     /// As `started`, but including a truncation whose time has been taken and that is still being recorded.
-    func announced(_ table: UUID) -> Int64 {
+    package func announced(_ table: UUID) -> Int64 {
         state.withLock { state in
             state.announced.reduce(state.entries[table]?.started ?? 0) { $1.table == table ? max($0, $1.stamp) : $0 }
         }

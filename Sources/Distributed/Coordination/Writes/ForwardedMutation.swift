@@ -1,6 +1,6 @@
-import Cluster
-import Environment
-import Primitives
+package import Cluster
+package import Environment
+package import Primitives
 
 /// A mutation for several replicas in one datacenter, sent to only one of them.
 ///
@@ -9,31 +9,31 @@ import Primitives
 /// The receiver applies the mutation and responds to the message's own request ID. It also relays the mutation to the
 /// listed nodes, and returns each of their responses under the listed request ID. Every replica thus counts
 /// individually, as if the coordinator had sent it the mutation directly.
-struct ForwardedMutation {
+package struct ForwardedMutation {
     static let entryByteCount = 24
 
     private let countOffset: Int
     private var count: UInt8 = 0
 
-    init(to writer: inout ByteWriter) {
+    package init(to writer: inout ByteWriter) {
         self.countOffset = writer.count
         writer.write(UInt8(0))
     }
 
-    mutating func add(_ node: NodeID, _ request: UInt64, to writer: inout ByteWriter) {
+    package mutating func add(_ node: NodeID, _ request: UInt64, to writer: inout ByteWriter) {
         writer.write(node.uuid.high)
         writer.write(node.uuid.low)
         writer.write(request)
         count &+= 1
     }
 
-    func finish(_ mutation: RawSpan, to writer: inout ByteWriter) {
+    package func finish(_ mutation: RawSpan, to writer: inout ByteWriter) {
         writer.overwrite(count, at: countOffset)
         writer.write(mutation)
     }
 
     /// Validates the header and returns the offset at which it ends.
-    static func validate(_ body: RawSpan) throws(DecodingError) -> Int {
+    package static func validate(_ body: RawSpan) throws(DecodingError) -> Int {
         var reader = ByteReader(body)
         let count = Int(try reader.readUInt8())
         guard count < ConsistencyRequirement.maximumReplicaCount else {
@@ -47,14 +47,14 @@ struct ForwardedMutation {
 /// Relays mutations for coordinators in other datacenters, on one loop, and passes the responses back.
 ///
 /// Hot: once for each mutation that enters this datacenter through this node.
-final class MutationRelay: ReplyReceiver {
+package final class MutationRelay: ReplyReceiver {
     private let messages: ShardMessages
     private let time: any TimeSource
     /// The destinations of the responses, indexed by tag.
     private var waiting: ContiguousArray<ReplyAddress?> = []
     private var freeSlots: ContiguousArray<Int> = []
 
-    init(_ messages: ShardMessages, _ time: any TimeSource) {
+    package init(_ messages: ShardMessages, _ time: any TimeSource) {
         self.messages = messages
         self.time = time
     }
@@ -64,7 +64,7 @@ final class MutationRelay: ReplyReceiver {
     /// - Parameters:
     ///   - isTimed: false if the replicas wait for third nodes.
     ///   - placement: the coordinator's epoch, for a message without a ticket.
-    func forward(
+    package func forward(
         _ verb: Verb, _ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyAddress, isTimed: Bool, placement: UInt64 = 0
     )
         throws(DecodingError)
@@ -124,12 +124,12 @@ final class MutationRelay: ReplyReceiver {
         return reply
     }
 
-    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
+    package func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         if let reply = removeReplyAddress(tag) { messages.reply(reply, body) }
     }
 
     /// A timeout is not reported, because the coordinator's own deadline has passed too.
-    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
+    package func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         guard let reply = removeReplyAddress(tag) else { return }
         switch failure {
         case .timedOut: return

@@ -29,12 +29,14 @@ struct ViewSender: Sendable {
     /// Like `send`, without a task. `completion` runs on any loop, possibly before this returns.
     func send(_ batches: [ViewBatch], to recipients: Recipients, completion: @escaping @Sendable (Bool) -> Void) {
         let updates: [Update] = batches.flatMap { batch in batch.mutations.map { ($0, batch) } }
-        let tokens: [Token] = updates.map { Token(ofMutation: $0.mutation.span.bytes) ?? .minimum }
-        WriteFanOut.run(tokens, on: node.replica) { [node] index, shard, observer in
+        WriteFanOut.run(count: updates.count, on: node.replica) { index in
+            let mutation: [UInt8] = updates[index].mutation
+            return Token(ofMutation: mutation.span.bytes) ?? .minimum
+        } start: { [node] index, shard, observer in
             try ViewSender(node: node).send(
                 updates[index], to: recipients, from: node.shards[shard], observer, tag: UInt64(index))
         } completion: { failures in
-            completion(failures.allSatisfy { $0 == nil })
+            completion(failures.isEmpty)
         }
     }
 

@@ -1,4 +1,5 @@
 import CQL
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -26,10 +27,10 @@ struct DefinitionRun {
         let guardrails = RetriedGuardrails(executor.guardrails(for: context.login))
         defer { for violation in guardrails.lastCheck.violations { executor.node.guardrails.record(violation) } }
         // A failure does not prevent the DROP, which may be the way to unblock the transactions of a lost table.
-        let lease: IntentBarrier.Lease? = await executor.group.coordination.intents.raise(
+        let lease: IntentBarrier.Lease? = await executor.group.consensus.intents.raise(
             on: executor.catalog.schema.tables(droppedBy: change, in: keyspace),
             timeout: min(.seconds(2), proposalDeadline.remaining(executor.time) / 2))
-        defer { executor.group.coordination.intents.lift(lease) }
+        defer { executor.group.consensus.intents.lift(lease) }
         let result: QueryResult = try await run("schema change") { deadline in
             try await changes.apply(change, keyspace: keyspace, by: creator, guardrails: guardrails, deadline: deadline)
         }

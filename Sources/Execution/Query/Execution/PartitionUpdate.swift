@@ -132,6 +132,10 @@ package struct PartitionUpdate: Sendable {
 
     /// Adds a later statement's changes to the same partition.
     package mutating func add(_ later: PartitionUpdate) {
+        if isEmpty {
+            self = later
+            return
+        }
         deletion = deletion.merged(with: later.deletion)
         statics += later.statics
         if !later.staticCounters.cells.isEmpty {

@@ -1,5 +1,6 @@
 import CQL
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -14,6 +15,7 @@ final class ReadProxy: @unchecked Sendable {
     let host: Host
     unowned let group: ShardGroup
     let coordination: ShardCoordination
+    let paxos: PaxosCoordinator
     let placements: PlacementCache
     let configuration: ShardConfiguration
 
@@ -26,6 +28,7 @@ final class ReadProxy: @unchecked Sendable {
         self.host = host
         self.group = group
         self.coordination = coordination
+        self.paxos = group.consensus.shards[index]
         self.placements = placements
         self.configuration = configuration
     }
@@ -104,7 +107,7 @@ final class ReadProxy: @unchecked Sendable {
             commit: level == .localSerial ? .localQuorum : .quorum, read: request,
             timeouts: configuration.timeouts.paxos(requested: timeout), trace: trace)
         do {
-            return try await coordination.paxos.read(read)
+            return try await paxos.read(read)
         } catch let failure as CoordinationFailure {
             // Reads have no error for contention.
             if case .contended(let level, let received, let required, _) = failure {

@@ -122,15 +122,7 @@ final class SelectRead: @unchecked Sendable {
 
     private func addCommands(_ slices: [ClusteringSlice], _ bindings: Bindings, _ resuming: PagingState?) throws {
         if plan.restrictions.namesPartitions {
-            var keys: [[UInt8]] = try plan.restrictions.partitionKeys(plan.table, bindings)
-            if plan.restrictions.hasTokenRange {
-                let range = try plan.restrictions.tokenRange(bindings)
-                keys.removeAll { key in
-                    let token: Int64 = Token(ofKey: key.span.bytes).value
-                    return range.map { token < $0.first || token > $0.last } ?? true
-                }
-            }
-            try addPartitions(keys, slices, resuming)
+            try addPartitions(try plan.partitionKeys(bindings), slices, resuming)
         } else {
             // Without clustering columns a row is its entire partition, and entire partitions are read in batches.
             let rangeSlices: [ClusteringSlice] = plan.isScan && plan.table.clustering.isEmpty ? [.everything] : slices
@@ -375,5 +367,18 @@ extension SelectPlan {
 extension CQLError {
     static var noReadMemory: CQLError {
         .overloaded(message: "The request timed out waiting for memory and was not executed")
+    }
+}
+
+extension SelectPlan {
+    /// The keys of the partitions that the statement names, without those outside its token range.
+    func partitionKeys(_ bindings: Bindings) throws -> [[UInt8]] {
+        let keys: [[UInt8]] = try restrictions.partitionKeys(table, bindings)
+        guard restrictions.hasTokenRange else { return keys }
+        guard let range = try restrictions.tokenRange(bindings) else { return [] }
+        return keys.filter { (key: [UInt8]) in
+            let token: Int64 = Token(ofKey: key.span.bytes).value
+            return token >= range.first && token <= range.last
+        }
     }
 }

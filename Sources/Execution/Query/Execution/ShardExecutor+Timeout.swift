@@ -1,4 +1,5 @@
 package import CQL
+import Consensus
 import Coordination
 package import Environment
 

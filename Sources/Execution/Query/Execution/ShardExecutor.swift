@@ -1,5 +1,6 @@
 package import CQL
 import Cluster
+import Consensus
 public import Coordination
 import DataModel
 package import Environment
@@ -79,15 +80,15 @@ public final class ShardExecutor: @unchecked Sendable {
         self.hotPath = HotPath(
             host: host, node: node, coordination: coordination, configuration: configuration, writer: writer,
             identifiers: identifiers)
-        group.coordination.transactions.sweeper.configure(limits.timeouts.paxos(requested: nil))
-        coordination.paxos.keepOutcomes(for: node.limits.transactionIDRetention)
+        group.consensus.transactions.sweeper.configure(limits.timeouts.paxos(requested: nil))
+        proxy.paxos.keepOutcomes(for: node.limits.transactionIDRetention)
         replica.makeReduction = { [configuration] in PageReducer($0, $1, in: configuration.catalog) }
         configure(node.limits.guardrails)
     }
 
     package func configure(_ timeouts: RequestTimeouts) {
         configuration.timeouts = timeouts
-        group.coordination.transactions.sweeper.configure(timeouts.paxos(requested: nil))
+        group.consensus.transactions.sweeper.configure(timeouts.paxos(requested: nil))
         replica.setTimeouts(write: timeouts.write, counterWrite: timeouts.counterWrite)
         hotPath.configure(timeouts)
     }

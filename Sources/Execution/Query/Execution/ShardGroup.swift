@@ -1,4 +1,5 @@
 import CQL
+package import Consensus
 package import Coordination
 package import DataModel
 package import Environment
@@ -14,6 +15,7 @@ public final class ShardGroup: @unchecked Sendable {
     public private(set) var executors: [ShardExecutor] = []
     package let slices: ShardSlices
     package let coordination: NodeCoordination
+    package let consensus: NodeConsensus
     let writeMemory: WriteMemory = WriteMemory()
     let waitingWrites = WaitingWrites()
     let overtimeSlots = Overtime.Slots()
@@ -21,11 +23,12 @@ public final class ShardGroup: @unchecked Sendable {
 
     package init(
         engine: StorageEngine, host: Host, node: NodeContext, catalog: Catalog, coordination: NodeCoordination,
-        limits: ExecutionLimits = ExecutionLimits()
+        consensus: NodeConsensus, limits: ExecutionLimits = ExecutionLimits()
     ) {
         self.engine = engine
         self.host = host
         self.coordination = coordination
+        self.consensus = consensus
         self.slices = engine.slices
         coordination.tables.replaceAll(catalog.replications)
         self.executors = engine.shards.enumerated().map { index, store in

@@ -1,5 +1,6 @@
 import CQL
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -215,7 +216,7 @@ final class ShardReader: @unchecked Sendable {
         case RunningStatementsTable.definition.name:
             return try await RunningStatementsTable(group: group, context: context).rows()
         case OpenTransactionsTable.definition.name:
-            return await group.coordination.transactions.sweeper.openIntents().map(OpenTransactionsTable.row)
+            return await group.consensus.transactions.sweeper.openIntents().map(OpenTransactionsTable.row)
         case AvailabilityTable.definition.name:
             return try await AvailabilityTable.rows(commands, context, on: group.executors[index])
         case "system_logs":

@@ -63,8 +63,13 @@ extension ShardWriter {
 
     func makeCharge(_ counted: Int, at level: Consistency, isTimed: Bool) -> WriteMemory.Charge {
         group.writeMemory.charge(
-            counted, slowAfter: isTimed && counted > 0 ? Deadline(configuration.timeouts.write / 4, host.time) : nil,
+            counted, slowAfter: isTimed && counted > 0 ? slowDeadline : nil,
             isDistant: counted > 0 && coordination.writes.isDistant(level))
+    }
+
+    /// After this time, a write that starts now counts as slow.
+    private var slowDeadline: Deadline {
+        Deadline(.nanoseconds(Int64(configuration.timeouts.write.clampedNanoseconds / 4)), host.time)
     }
 
     func release(_ charge: WriteMemory.Charge?, _ hasEnded: Bool = true) {

@@ -30,7 +30,9 @@ extension ShardWriter {
     ) throws {
         var writes: [PartitionWrite] = []
         writes.reserveCapacity(workItems.count)
-        for index in workItems.indices { try add(workItems[index].mutation ?? [], of: workItems[index], to: &writes) }
+        for index in workItems.indices {
+            try add(workItems[index].mutation ?? [], of: workItems[index].table, to: &writes)
+        }
         try checkBatchlogSize(of: writes)
         coordination.batches.write(
             writes, level, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: nil, completion)
@@ -54,7 +56,7 @@ extension ShardWriter {
             if work.needsRead {
                 reading.append(work)
             } else {
-                try add(work.encoded(after: nothing), of: work, to: &writes)
+                try add(work.encoded(after: nothing), of: work.table, to: &writes)
             }
         }
         guard !reading.isEmpty else { return writes }
@@ -80,19 +82,19 @@ extension ShardWriter {
                 ? try await stored(work, table)
                 : try await proxy.readReplicas(
                     work.table, work.key, clustering: try work.clusteringKeys(), plan, level, deadline, trace)
-            try add(work.encoded(after: found), of: work, to: &writes)
+            try add(work.encoded(after: found), of: work.table, to: &writes)
         }
         return writes
     }
 
     /// Nil unless the table has a change feed.
-    func stamper(of work: PartitionWork) -> ChangeStamper? {
-        replica.changes.flatMap { $0.log(of: work.table.definition.id) == nil ? nil : $0.stamper }
+    func stamper(of table: CompiledTable) -> ChangeStamper? {
+        replica.changes.flatMap { $0.log(of: table.definition.id) == nil ? nil : $0.stamper }
     }
 
-    private func add(_ mutation: [UInt8], of work: PartitionWork, to writes: inout [PartitionWrite]) throws {
+    private func add(_ mutation: [UInt8], of table: CompiledTable, to writes: inout [PartitionWrite]) throws {
         if mutation.isEmpty { return }
-        let mutation: [UInt8] = try stamper(of: work)?.identified(mutation) ?? mutation
-        writes.append(PartitionWrite(mutation: mutation, replication: work.table.tableReplication))
+        let mutation: [UInt8] = try stamper(of: table)?.identified(mutation) ?? mutation
+        writes.append(PartitionWrite(mutation: mutation, replication: table.tableReplication))
     }
 }

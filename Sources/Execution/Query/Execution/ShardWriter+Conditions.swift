@@ -1,5 +1,6 @@
 import CQL
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -89,7 +90,7 @@ extension ShardWriter {
         var attempts: (written: [UInt8], changes: [PendingChange], byteCount: Int) = ([], [], 0)
         defer { for change in attempts.changes { change.end() } }
         do {
-            let rows: QueryRows = try await coordination.paxos.decide(request) { [self] pages, ballot in
+            let rows: QueryRows = try await proxy.paxos.decide(request) { [self] pages, ballot in
                 try options.checkDeadline(host.time)
                 // Contention repeats the evaluation. The repetitions must not add up to exceed the work limit.
                 requested.steps.first?.bindings.meter.reset()
@@ -119,7 +120,7 @@ extension ShardWriter {
                     mutation, keyByteCount: work.key.count, work.table, options.serial, schemaEpoch: options.schemaEpoch
                 )
                 attempts.written = mutation
-                if !mutation.isEmpty, let stamper = stamper(of: work) {
+                if !mutation.isEmpty, let stamper = stamper(of: work.table) {
                     let change: PendingChange = try stamper.begin(mutation.span.bytes)
                     attempts.changes.append(change)
                     attempts.written = change.bytes

@@ -102,6 +102,10 @@ final class ShardWriter: @unchecked Sendable {
                 try Restrictions.checkCombinations(keys.count, try step.clusteringKeys().count)
             }
             for key in keys {
+                if statements.count == 1, keys.count == 1 {
+                    workItems.append(PartitionWork(table: plan.table, key: key, steps: [step]))
+                    continue
+                }
                 let partitionID = PartitionWork.PartitionID(table: ObjectIdentifier(plan.table), key: key)
                 if let position = positions[partitionID] {
                     workItems[position].steps.append(step)

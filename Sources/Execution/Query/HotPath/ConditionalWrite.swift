@@ -1,5 +1,6 @@
 import CQL
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -60,7 +61,7 @@ extension HotPath {
             timeouts: configuration.timeouts.paxos(requested: nil))
         conditionalCount += 1
         observer.holds(byteCount: request.body.count)
-        coordination.paxos.decide(
+        writer.proxy.paxos.decide(
             paxosRequest, for: ConditionalWrite(statement, request, token, times.timeToLive, self, observer))
         return .pending
     }

@@ -94,6 +94,7 @@ package struct SimpleBatch: Sendable {
             var bytes: [UInt8] = []
             if workItems.isEmpty {
                 bytes.reserveCapacity(min(mutation.count * statementCount, SimpleBatch.reservedByteLimit))
+                if statementCount <= 4 { workItems.reserveCapacity(statementCount) }
             } else if workItems.count == 1 {
                 workItems.reserveCapacity(min(statementCount, SimpleBatch.reservedPartitionLimit))
             }

@@ -1,4 +1,5 @@
 import CQL
+import Consensus
 import Coordination
 import Storage
 import Synchronization
@@ -31,7 +32,9 @@ final class DeletedTimes: Sendable {
     /// Returns the first timestamp after these rows, and after the rows in `pages` that the work overwrites. Unrelated
     /// rows must not pass a future timestamp on to it.
     func time(after pages: [MergedPage], of work: PartitionWork) throws -> Int64 {
-        let rowTimes: StoredTimes = try StoredTimes(pages, rows: Set(try work.clusteringKeys()))
+        let rowTimes: StoredTimes =
+            work.table.clustering.isEmpty && !work.deletesRanges
+            ? try StoredTimes(pages) : try StoredTimes(pages, rows: Set(try work.clusteringKeys()))
         let next: Int64 = max(
             rowTimes.next(static: work.changesStatics, rows: work.changesRows),
             rangeTimes.withLock { $0.next(static: work.changesStatics, rows: work.changesRows) })

@@ -1,5 +1,6 @@
 import CQL
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -99,7 +100,7 @@ struct SerialRead: Sendable {
         let request: TransactionRequest = TransactionRequest(
             partitions, options, proxy.configuration.timeouts, context.trace)
         do {
-            return try await proxy.group.coordination.transactions.run(request) { attempt in
+            return try await proxy.group.consensus.transactions.run(request) { attempt in
                 (
                     [],
                     attempt.snapshots.map {

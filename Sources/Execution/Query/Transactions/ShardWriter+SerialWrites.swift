@@ -1,6 +1,7 @@
 import CQL
 import ChangeFeeds
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -69,7 +70,7 @@ extension ShardWriter {
             return partition
         }
         let request: TransactionRequest = TransactionRequest(partitions, options, configuration.timeouts, trace)
-        let mutations: [[UInt8]] = try await group.coordination.transactions.run(request) { attempt in
+        let mutations: [[UInt8]] = try await group.consensus.transactions.run(request) { attempt in
             try options.checkDeadline(host.time)
             workItems.first?.steps.first?.bindings.meter.reset()
             let commitTime: CommitTime = CommitTime(dataClock, host.entropy, nowSeconds: options.nowSeconds)

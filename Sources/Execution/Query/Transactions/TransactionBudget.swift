@@ -1,4 +1,5 @@
 import CQL
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -35,7 +36,7 @@ final class TransactionBudget: Sendable {
             return counts.reads.count - 1
         }
         return PartitionRead(firstPage) { [self] (pages: [MergedPage]) in
-            let count: Int = pages.reduce(0) { $0 + ($1.pages.map(\.fragments.count).max() ?? 0) }
+            let count: Int = pages.reduce(0) { $0 + $1.pages.reduce(0) { max($0, $1.fragments.count) } }
             try checkMemory(byteCount: byteCounts.withLock { $0.total - $0.reads[index] + count })
             let total: Int = byteCounts.withLock { counts in
                 permit?.use(TransactionBudget.copyCount * (count - counts.reads[index]))

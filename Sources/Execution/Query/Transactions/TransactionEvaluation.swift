@@ -1,4 +1,5 @@
 import CQL
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -19,14 +20,18 @@ struct TransactionEvaluation {
     private let time: CommitTime
     /// For the reads that only this attempt needs.
     private let budget: TransactionBudget
-    /// The rows of each partition's first read.
-    private let stored: [StoredPartition]
+    /// The rows of each partition's first read; nil if they need not be decoded.
+    private let stored: [StoredPartition?]
 
     init(_ run: TransactionRun, _ attempt: TransactionAttempt) throws {
         (self.run, self.attempt) = (run, attempt)
         time = CommitTime(run.executor.dataClock, run.executor.host.entropy, nowSeconds: run.context.nowSeconds)
         budget = TransactionBudget(run.executor.time, permit: run.context.permit)
-        stored = try run.partitions.indices.map { try StoredPartition(attempt.snapshots[$0].pages[0]) }
+        stored = try run.partitions.indices.map { (index: Int) in
+            let pages: [MergedPage] = attempt.snapshots[index].pages[0]
+            let isWhole: Bool = pages.count == 1 && pages[0].covered == nil
+            return isWhole && run.partitions[index].readsOneRow ? nil : try StoredPartition(pages)
+        }
     }
 
     func evaluate() async throws -> Output {
@@ -72,10 +77,11 @@ struct TransactionEvaluation {
             [], run.outcome.map { [$0.work] } ?? []
         )
         var (slices, byteCount): (SelectedSlices, Int) = (run.slices, 0)
-        for (index, partition) in run.partitions.enumerated() {
+        for index in stored.indices where !run.partitions[index].steps.isEmpty {
+            let partition: TransactionPartition = run.partitions[index]
             let steps: [TransactionPartition.Step] = try partition.steps(of: branch, bindings)
-            if steps.isEmpty { continue }
-            var (existing, pages): (StoredPartition, [MergedPage]) = (stored[index], attempt.snapshots[index].pages[0])
+            guard !steps.isEmpty, var existing = stored[index] else { continue }
+            var pages: [MergedPage] = attempt.snapshots[index].pages[0]
             if steps.contains(where: \.write.hasLateKeys) {
                 for step in steps where step.write.hasLateKeys { try slices.add(step) }
                 pages = try await attempt.read(
@@ -89,6 +95,7 @@ struct TransactionEvaluation {
             try TransactionRun.check(writtenByteCount: byteCount)
             try run.budget.countWrites(byteCount: byteCount)
             output.mutations[index] = written.mutation
+            guard run.executor.hasGuardrails else { continue }
             executed += written.executed
             workItems.append(partition.work(of: []))
         }
@@ -129,7 +136,9 @@ struct TransactionEvaluation {
 
     private func pages(of source: TransactionRun.Source) throws -> [MergedPage] {
         switch source {
-        case .row(let index, let clustering): [try run.partitions[index].page(of: clustering, in: stored[index])]
+        case .row(let index, let clustering):
+            try stored[index].map { [try run.partitions[index].page(of: clustering, in: $0)] }
+                ?? attempt.snapshots[index].pages[0]
         case .range(let index, let read): attempt.snapshots[index].pages[read]
         }
     }

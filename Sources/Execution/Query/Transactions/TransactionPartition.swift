@@ -1,3 +1,4 @@
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -43,13 +44,13 @@ struct TransactionPartition {
     }
 
     func request(nowSeconds: Int64, _ budget: TransactionBudget) throws -> TransactionRequest.Partition {
-        let known: [Step] = steps.filter { !$0.write.hasLateKeys }
-        var reads: [PartitionRead] =
-            [
-                budget.read(
-                    rows: rows + (try work(of: known).clusteringKeys()), of: key, in: table, nowSeconds: nowSeconds)
-            ] + ranges
-        for step in known where step.execution.plan.deletesRanges {
+        var keys: [[UInt8]] = rows
+        for step in steps where !step.write.hasLateKeys && step.execution.plan.namesRows {
+            keys += try step.execution.clusteringKeys()
+        }
+        var reads: [PartitionRead] = [budget.read(rows: keys, of: key, in: table, nowSeconds: nowSeconds)]
+        if !ranges.isEmpty { reads += ranges }
+        for step in steps where !step.write.hasLateKeys && step.execution.plan.deletesRanges {
             reads += try times(of: step.write.branch).reads(of: work(of: [step]), nowSeconds: nowSeconds)
         }
         return TransactionRequest.Partition(
@@ -77,6 +78,9 @@ struct TransactionPartition {
         }
         return reads
     }
+
+    /// Whether the first read has only the row of one SELECT, which can then use its page as it is.
+    var readsOneRow: Bool { rows.count == 1 && steps.isEmpty }
 
     /// A page with one row of the first read, and the static row.
     func page(of clustering: [UInt8], in existing: StoredPartition) throws -> MergedPage {

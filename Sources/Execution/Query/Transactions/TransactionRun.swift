@@ -1,5 +1,6 @@
 import CQL
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -36,7 +37,6 @@ final class TransactionRun: @unchecked Sendable {
     private(set) var selects: [(select: TransactionSelect, sources: [Source])] = []
     private(set) var partitions: [TransactionPartition] = []
     private(set) var slices: SelectedSlices = SelectedSlices()
-    private var indexes: [PartitionWork.PartitionID: Int] = [:]
 
     static let partitionLimit: Int = 64
     /// Limited because each participating partition stores all keys.
@@ -139,11 +139,12 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     private func partition(_ table: CompiledTable, _ key: [UInt8]) throws(CQLError) -> Int {
-        let partitionID: PartitionWork.PartitionID = PartitionWork.PartitionID(table: ObjectIdentifier(table), key: key)
-        if let index = indexes[partitionID] { return index }
+        for index in partitions.indices where partitions[index].table === table && partitions[index].key == key {
+            return index
+        }
         try TransactionRun.check(
             partitionCount: partitions.count + 1, keyByteCount: partitions.reduce(key.count) { $0 + $1.key.count })
-        indexes[partitionID] = partitions.count
+        partitions.reserveCapacity(4)
         partitions.append(TransactionPartition(table, key: key, branchCount: plan.conditions.count))
         return partitions.count - 1
     }
@@ -191,6 +192,7 @@ final class TransactionRun: @unchecked Sendable {
     }
 
     private func runBetweenTruncations() async throws -> QueryResult {
+        guard executor.hasGuardrails || executor.replica.changes?.hasFeeds == true else { return try await commit() }
         let workItems: [PartitionWork] = partitions.map { $0.work(of: $0.steps) }.filter {
             !$0.steps.isEmpty
         }
@@ -207,7 +209,7 @@ final class TransactionRun: @unchecked Sendable {
             requested + (outcome?.partitions ?? []), options, executor.configuration.timeouts, context.trace)
         request.usesCommitTime = plan.usesCommitTime
         do {
-            let last: TransactionEvaluation.Output = try await executor.group.coordination.transactions.run(request) {
+            let last: TransactionEvaluation.Output = try await executor.group.consensus.transactions.run(request) {
                 attempt in
                 try options.checkDeadline(executor.time)
                 if let stored = try outcome?.storedResult(in: attempt.snapshots) {

@@ -1,3 +1,4 @@
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -41,8 +42,13 @@ struct TransactionSelect: Sendable {
 
     /// Returns one command per partition, each for all columns.
     func commands() throws -> [ReadCommand] {
-        try makeRead().commands.map { (command: ReadCommand) in
-            ReadCommand(partitions: command.partitions, slices: command.slices, isReversed: command.isReversed)
+        var own: Bindings = bindings
+        own.meter = WorkMeter()
+        let slices: [ClusteringSlice] = try plan.restrictions.slices(plan.table, own)
+        return try plan.partitionKeys(own).map { (key: [UInt8]) in
+            ReadCommand(
+                partitions: .one(token: Token(ofKey: key.span.bytes), key: key), slices: slices,
+                isReversed: plan.isReversed)
         }
     }
 

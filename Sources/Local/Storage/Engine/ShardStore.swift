@@ -48,9 +48,12 @@ public final class ShardStore: @unchecked Sendable {
     package let ledger: DiskLedger
     let sharedFiles: SharedSSTables
     private(set) var tables: [UUID: TableStore] = [:]
-    /// Caches the last table lookup, because hashing an ID costs about 5% of a replica write.
+    /// Caches the last two table lookups, because hashing an ID costs about 5% of a replica write. Paxos, batches and views
+    /// alternate between two tables.
     private var lastTableID: UUID?
     private var lastTable: TableStore?
+    private var formerTableID: UUID?
+    private var formerTable: TableStore?
     /// The IDs of all tables, ascending.
     private(set) var tableIDs: [UUID] = []
 
@@ -179,8 +182,15 @@ public final class ShardStore: @unchecked Sendable {
     /// Returns the store of a table, or nil if the table is unknown.
     public func table(_ id: UUID) -> TableStore? {
         mustBeOnLoop()
-        if lastTableID != id { (lastTableID, lastTable) = (id, tables[id]) }
+        if lastTableID != id { lookUpTable(id) }
         return lastTable
+    }
+
+    @inline(never)
+    private func lookUpTable(_ id: UUID) {
+        swap(&lastTableID, &formerTableID)
+        swap(&lastTable, &formerTable)
+        if lastTableID != id { (lastTableID, lastTable) = (id, tables[id]) }
     }
 
     /// Prefetches for a partition that will be written or read a few requests later. Hot.
@@ -353,13 +363,13 @@ public final class ShardStore: @unchecked Sendable {
 
     /// Adds a table. The engine has checked that it does not exist yet.
     func addTable(_ table: TableStore) {
-        lastTableID = nil
+        (lastTableID, formerTableID) = (nil, nil)
         if tables.updateValue(table, forKey: table.id) != nil { return }
         tableIDs.insert(table.id, at: insertionIndex(of: table.id))
     }
 
     func removeTable(_ id: UUID) {
-        (lastTableID, lastTable) = (nil, nil)
+        (lastTableID, lastTable, formerTableID, formerTable) = (nil, nil, nil, nil)
         if tables.removeValue(forKey: id) != nil { tableIDs.remove(at: insertionIndex(of: id)) }
     }
 

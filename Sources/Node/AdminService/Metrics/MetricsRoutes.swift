@@ -2,6 +2,7 @@ import AdminProtocol
 import AntiEntropy
 import Backup
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -71,7 +72,7 @@ final class MetricsRoutes: Sendable {
         writeBatchLog(&writer, services)
         await writeRepair(&writer, services.repair.current?.continuous)
         writer.family("martlet_transaction_intents_unresolved", .gauge, "Abandoned intents that cannot be resolved.")
-        writer.sample(.none, services.group.coordination.transactions.sweeper.unresolvedCount)
+        writer.sample(.none, services.group.consensus.transactions.sweeper.unresolvedCount)
         writeViews(&writer, await services.views.statuses(), now: time.wallMicroseconds)
         writeConsumers(&writer, await ConsumerStatus.all(in: services.group) ?? [])
         try await writeBackups(&writer, services.backups, now: time.wallMicroseconds)

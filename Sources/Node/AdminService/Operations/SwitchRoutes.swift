@@ -1,6 +1,7 @@
 import AdminProtocol
 import Backup
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -145,7 +146,8 @@ struct SwitchRoutes: Sendable {
             await services.drainClients()
             operation.note("the other nodes")
             await services.views.stopBackgroundWork()
-            await services.coordination.stopReplays()
+            await services.coordination.batchLog.stop()
+            await services.group.consensus.transactions.sweeper.stop()
             await services.gossip.stop()
             await services.delivery.stop()
             await services.metadata.stop()
@@ -177,6 +179,7 @@ protocol SwitchServices: Sendable {
     var metadata: MetadataLog { get }
     var engine: StorageEngine { get }
     var coordination: NodeCoordination { get }
+    var group: ShardGroup { get }
     var gossip: GossipLoop { get }
     var hints: HintStore { get }
     var delivery: HintDelivery { get }

@@ -1,5 +1,6 @@
 import AdminProtocol
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -262,9 +263,9 @@ struct RestoreDriver {
     private func publish(_ staged: RestoredSchema, _ loads: LoadResults, _ placement: RestorePlacement) async throws {
         let absent: [NodeID] = placement.unloaded(after: loads.shares)
         let live: Schema = try context.current().schema
-        let lease: IntentBarrier.Lease? = await context.coordination.intents.raise(
+        let lease: IntentBarrier.Lease? = await context.consensus.intents.raise(
             on: staged.tables.compactMap { live.table($0.keyspace, $0.name)?.id }, timeout: .seconds(2))
-        defer { context.coordination.intents.lift(lease) }
+        defer { context.consensus.intents.lift(lease) }
         let losses: [String] = losses(loads)
         var trial: ClusterMetadata = try context.current()
         var warnings: [String] = losses + sourceWarnings

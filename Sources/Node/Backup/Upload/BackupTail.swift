@@ -1,5 +1,6 @@
 import Archiving
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -59,7 +60,7 @@ final class BackupTail: @unchecked Sendable {
             coordination.replica.shards[0].record($0, in: [buffer])
         }
         if !hasAllBatches { warn("a part of the batchlog cannot be read") }
-        do { try await coordination.transactions.sweeper.settle(Set(tables.map(\.id))) } catch { warn("\(error)") }
+        do { try await context.consensus.transactions.sweeper.settle(Set(tables.map(\.id))) } catch { warn("\(error)") }
     }
 
     /// Call after all nodes have captured their tables.

@@ -19,6 +19,7 @@ extension NodeStart {
         let service: BackupService = BackupService(
             BackupContext(
                 metadata: membership.metadata, engine: streams.engine, coordination: data.coordination,
+                consensus: data.consensus,
                 watermarks: repair.watermarks, streams: streams.receiver,
                 destinations: BackupDestinations(
                     allowed: allowed.map(\.url), s3Settings: s3,

@@ -1,4 +1,5 @@
 import Cluster
+import Consensus
 import Coordination
 import Environment
 import Logging
@@ -14,7 +15,10 @@ extension NodeStart {
         let clusterLog: Logger = logs.logger("cluster")
         shutdownSequence.add(.gossip) { await gossip.stop() }
         shutdownSequence.add(.hintDelivery) { await data.delivery.stop() }
-        shutdownSequence.add(.batchLog) { await data.coordination.stopReplays() }
+        shutdownSequence.add(.batchLog) {
+            await data.coordination.batchLog.stop()
+            await data.consensus.transactions.sweeper.stop()
+        }
         membership.messages.listen(gossip)
         gossip.listen { [incomplete = data.coordination.incomplete] node, key, value in
             watch.gossipReceived(node, key, value)
@@ -35,7 +39,7 @@ extension NodeStart {
         }
         await data.delivery.start()
         data.coordination.batchLog.start()
-        data.coordination.transactions.sweeper.start { error in
+        data.consensus.transactions.sweeper.start { error in
             clusterLog.warning(
                 "Abandoned transactions cannot be resolved yet; each needs a quorum of all its partitions' replicas",
                 metadata: ["reason": "\(error)"])

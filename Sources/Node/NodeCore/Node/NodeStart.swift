@@ -3,6 +3,7 @@ import Backup
 import CQL
 import ChangeFeeds
 import Cluster
+import Consensus
 import Coordination
 import DataModel
 import Environment
@@ -88,7 +89,7 @@ struct NodeStart {
         let context = try await makeContext(local, membership, data, watch, sessions, authenticator, admin)
         let group = ShardGroup(
             engine: engine, host: host, node: context, catalog: catalog, coordination: data.coordination,
-            limits: configuration.execution)
+            consensus: data.consensus, limits: configuration.execution)
         let statements: [StatementService] = makeStatements(group, authenticator)
         try await watchLogs(of: group)
         streams.yield(toClientsOf: group)
@@ -350,6 +351,7 @@ struct NodeStart {
     /// The components that exchange data with peers.
     struct DataServices {
         let coordination: NodeCoordination
+        let consensus: NodeConsensus
         let gossip: GossipLoop
         let hints: HintStore
         let delivery: HintDelivery
@@ -393,7 +395,6 @@ struct NodeStart {
                 generation: local.generation),
             engine: engine,
             topology: membership.metadata.current.map { Topology($0, local: id) } ?? Topology(members: [], local: id),
-            paxos: paxos,
             writeTimeout: configuration.execution.timeouts.write,
             counterWriteTimeout: configuration.execution.timeouts.counterWrite,
             batchLog: configuration.batchLog(reportingTo: log))
@@ -405,7 +406,8 @@ struct NodeStart {
             store: hints, host: host, messenger: membership.messages.service, liveness: liveness,
             metadata: membership.metadata, coordination: coordination, missed: repair.missed)
         return DataServices(
-            coordination: coordination, gossip: gossip, hints: hints, delivery: delivery,
+            coordination: coordination, consensus: NodeConsensus(coordination, table: paxos), gossip: gossip,
+            hints: hints, delivery: delivery,
             condition: HealthReporter(gossip, log),
             changes: NodeChanges(coordination, directory: repair.directory, log: logs.logger("changes")))
     }

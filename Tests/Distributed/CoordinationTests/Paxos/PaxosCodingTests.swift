@@ -1,3 +1,4 @@
+import Consensus
 import Coordination
 import DataModel
 import Primitives
@@ -9,10 +10,10 @@ import Testing
     /// All of these share a ballot, and so a slot.
     @Test func theCacheReturnsOnlyWhatTheBytesSay() throws {
         let plain = PaxosProposal(ballot: Ballot(microseconds: 5, tie: 7), mutation: [1, 2, 3])
-        var intent = plain
-        intent.transaction = TransactionRecord(
+        let record = TransactionRecord(
             participants: [.init(table: UUID(high: 1, low: 2), incarnation: 3, key: [4], origin: plain.ballot)],
             schemaEpoch: 1, datacenter: "dc1")
+        let intent = PaxosProposal(ballot: plain.ballot, mutation: plain.mutation, transaction: record)
         let other = PaxosProposal(ballot: plain.ballot, mutation: [1, 2, 4])
         let cache = ProposalCache()
         for value in [plain, plain, other, intent, intent, plain.withoutMutation, plain] {
@@ -21,6 +22,25 @@ import Testing
             let (decoded, remaining) = (try cache.decode(from: &reader), reader.remaining)
             #expect(decoded == value && remaining == 1 && value.encodedByteCount == bytes.count - 1)
         }
+    }
+
+    /// These share their constant part, and differ only in what they leave out.
+    @Test func aDecisionWithoutItsRowsOrItsTransactionEqualsOneThatNeverHadThem() throws {
+        let (ballot, record) = (
+            Ballot(microseconds: 5, tie: 7), TransactionRecord(participants: [], schemaEpoch: 1, datacenter: nil)
+        )
+        let intent = PaxosProposal(ballot: ballot, mutation: [1], transaction: record)
+        var settled = intent
+        settled.settle()
+        let derived = [intent, settled, intent.withoutMutation, settled.withoutMutation]
+        let made = [
+            PaxosProposal(ballot: ballot, mutation: [1], transaction: record),
+            PaxosProposal(ballot: ballot, mutation: [1]),
+            PaxosProposal(ballot: ballot, mutation: [], transaction: record),
+            PaxosProposal(ballot: ballot, mutation: []),
+        ]
+        #expect(derived == made && Set(derived).count == 4 && derived.map(\.encoded) == made.map(\.encoded))
+        #expect(derived.map(\.isEmpty) == [false, false, false, true])
     }
 
     private static let key: [UInt8] = Array("a".utf8)

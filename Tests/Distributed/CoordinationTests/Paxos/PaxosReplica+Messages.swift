@@ -1,6 +1,7 @@
 import Cluster
 import DataModel
 
+@testable import Consensus
 @testable import Coordination
 
 /// Gives a replica one message, and waits for its response.

@@ -1,4 +1,5 @@
 import Cluster
+import Consensus
 import Coordination
 import Primitives
 import Testing
@@ -11,7 +12,7 @@ import Testing
 
     private func value(_ number: Int, origin: Int? = nil, ancestors: [Int] = [0]) -> PaxosProposal {
         PaxosProposal(
-            ballot: ballot(number), origin: ballot(origin ?? number), ancestors: ancestors.map { ballot($0) },
+            ballot: ballot(number), origin: ballot(origin ?? number), ancestors: Lineage(ancestors.map { ballot($0) }),
             mutation: [1])
     }
 
@@ -113,7 +114,7 @@ import Testing
     @Test func onlySoManyAncestorsAreRemembered() {
         var last = value(1)
         for number in 2...40 { last = PaxosProposal(ballot: ballot(number), ancestors: last.lineage, mutation: [1]) }
-        #expect(last.ancestors.count == PaxosProposal.ancestorLimit)
+        #expect(last.ancestors.count == Lineage.limit)
         #expect(last.ancestors.first == ballot(39))
         let bytes = last.encoded
         #expect((try? PaxosProposal(decoding: bytes)) == last)

@@ -1,4 +1,5 @@
 import Cluster
+import Consensus
 import Coordination
 import Primitives
 import Testing
@@ -10,7 +11,7 @@ import Testing
     private func ballot(_ number: Int) -> Ballot { Ballot(microseconds: Int64(number), tie: 0) }
 
     private func value(_ number: Int, after ancestors: [Int] = [0], mutation: [UInt8] = [1]) -> PaxosProposal {
-        PaxosProposal(ballot: ballot(number), ancestors: ancestors.map(ballot), mutation: mutation)
+        PaxosProposal(ballot: ballot(number), ancestors: Lineage(ancestors.map(ballot)), mutation: mutation)
     }
 
     private func promised(
@@ -104,8 +105,9 @@ import Testing
     }
 
     @Test func anUnsettledTransactionIsResolvedOnceBeforeAWriteAndNotBeforeARead() {
-        var intent = value(1)
-        intent.transaction = TransactionRecord(participants: [], schemaEpoch: 1, datacenter: nil)
+        let intent = PaxosProposal(
+            ballot: ballot(1), ancestors: [ballot(0)], mutation: [1],
+            transaction: TransactionRecord(participants: [], schemaEpoch: 1, datacenter: nil))
         play(
             .decide(isRead: false),
             [

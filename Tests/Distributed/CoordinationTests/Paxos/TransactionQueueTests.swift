@@ -3,6 +3,7 @@ import Environment
 import SimulatedHost
 import Testing
 
+@testable import Consensus
 @testable import Coordination
 
 @Suite struct TransactionQueueTests {

@@ -5,6 +5,7 @@ import Storage
 import Testing
 
 @testable import AntiEntropy
+@testable import Consensus
 @testable import Coordination
 
 /// Messages do not change by accident: nodes of the release before read them.

@@ -209,8 +209,7 @@ final class ClusterNode: @unchecked Sendable {
             truncations: try await TruncationTimes.open(directory: "data/metadata", disk: host.disk),
             batches: SystemTables.batches, missed: nil, repairWatermark: { _, _ in TokenTimeMap.never }, stages: [])
         let coordination = NodeCoordination(
-            parts, engine: engine, topology: Topology(members: members, local: member.id),
-            paxos: try #require(PaxosTable(SystemTables.paxos)))
+            parts, engine: engine, topology: Topology(members: members, local: member.id))
         let catalog = Catalog(schema, localDatacenter: member.datacenter)
         // Nobody votes here: the test tells every node the schema.
         let log = MetadataLog(
@@ -227,7 +226,8 @@ final class ClusterNode: @unchecked Sendable {
                 tokens: member.tokens, generation: 1, broadcast: endpoint, listen: endpoint, native: endpoint),
             host: host, log: log, limits: limits)
         let group = ShardGroup(
-            engine: engine, host: host, node: context, catalog: catalog, coordination: coordination)
+            engine: engine, host: host, node: context, catalog: catalog, coordination: coordination,
+            consensus: NodeConsensus(coordination, table: try #require(PaxosTable(SystemTables.paxos))))
         for shard in group.executors.indices { try await group.run(on: shard) { $0.replica.watchLog() } }
         messages.setMembers(members)
         try await messages.start()

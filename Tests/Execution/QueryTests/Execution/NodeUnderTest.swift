@@ -39,7 +39,8 @@ final class NodeUnderTest: Sendable {
             let log = NodeUnderTest.metadata(coordination, host)
             let node = NodeContext.standalone(NodeUnderTest.description, host: host, log: log)
             let group = ShardGroup(
-                engine: engine, host: host, node: node, catalog: catalog, coordination: coordination)
+                engine: engine, host: host, node: node, catalog: catalog, coordination: coordination,
+                consensus: NodeConsensus(coordination, table: try #require(PaxosTable(SystemTables.paxos))))
             for shard in group.executors.indices { try await group.run(on: shard) { $0.replica.watchLog() } }
             let live = LiveSchema(catalog: catalog, localDatacenter: "dc1", group: group) { _ in }
             await log.listen { metadata in
@@ -78,8 +79,7 @@ final class NodeUnderTest: Sendable {
                 hints: hints,
                 truncations: try await TruncationTimes.open(directory: "data/metadata", disk: host.disk),
                 batches: SystemTables.batches, missed: nil, repairWatermark: { _, _ in TokenTimeMap.never }, stages: []),
-            engine: engine, topology: Topology(members: [member], local: local),
-            paxos: try #require(PaxosTable(SystemTables.paxos)))
+            engine: engine, topology: Topology(members: [member], local: local))
     }
 
     private static func metadata(_ coordination: NodeCoordination, _ host: Host) -> MetadataLog {

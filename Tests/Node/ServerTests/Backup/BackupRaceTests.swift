@@ -37,6 +37,7 @@ private struct StalledObjectService: ObjectService {
                     background: host.background, loops: host.loops, objects: StalledObjectService(time: host.time))
                 let context = BackupContext(
                     metadata: services.metadata, engine: services.engine, coordination: services.coordination,
+                    consensus: services.group.consensus,
                     watermarks: services.repair.watermarks, streams: services.streams.receiver,
                     destinations: .init(allowed: [try BackupURL("s3://bucket")], s3Settings: [:], host: stalled),
                     staging: services.backups.staging, log: Logger(label: "backup"))

@@ -7,6 +7,7 @@ import SimulatedHost
 import Simulation
 import Testing
 
+@testable import Consensus
 @testable import Coordination
 @testable import NodeCore
 
@@ -109,7 +110,7 @@ import Testing
     func aValueThatCannotBeCommittedDoesNotBlockTheShard(statement: String) throws {
         try OperatedCluster.run(["a"], replication: "1", settings: ["commitlog_sync": "periodic"]) { nodes in
             try await nodes[0].perform { node in
-                let replica = node.services.coordination.shards[0].paxos.replica
+                let replica = node.services.group.consensus.shards[0].replica
                 let table = try #require(node.services.metadata.current?.schema.keyspace("k")?.tables["t"]).id
                 let (key, now) = ([0, 0, 0, 1] as [UInt8], replica.shard.trustedMicroseconds)
                 let token = Token(ofKey: key.span.bytes)

@@ -1,0 +1,65 @@
+import Cluster
+import Coordination
+
+/// How long a quorum takes to answer a proposer. The times that order competing proposers follow from it.
+///
+/// Each has a minimum, which allows for pauses and syncs. A time below `shortMilliseconds` changes none of them.
+struct RoundTime: Sendable, Hashable {
+    let milliseconds: UInt16
+
+    static let short: RoundTime = RoundTime(milliseconds: 0)
+    private static let shortMilliseconds: UInt16 = 50
+    /// This bounds how long a proposer that has failed can delay others.
+    private static let longestMilliseconds: UInt16 = 1_000
+
+    init(milliseconds: UInt16) {
+        self.milliseconds =
+            milliseconds < RoundTime.shortMilliseconds ? 0 : min(milliseconds, RoundTime.longestMilliseconds)
+    }
+
+    /// Estimates the time from the response times of the fastest participants that make a quorum.
+    ///
+    /// Only distance counts. A quorum within the datacenter is slow only if a node is sick, and the others must not wait for it.
+    /// Nor should they wait for a request that needs more than its timeout.
+    init(of participants: UInt64, for run: PaxosRun, _ view: ClusterView) {
+        let (plan, rule): (ReplicaPlan, ConsistencyRequirement) = (run.plan, run.rule)
+        guard !rule.isMet(by: participants & plan.positions { plan.set.isLocal[$0] }) else {
+            self = .short
+            return
+        }
+        view.messages.refreshConditions()
+        var (answered, nanoseconds): (UInt64, UInt64) = (participants & plan.localBit, 0)
+        while !rule.isMet(by: answered), answered != participants {
+            var next: (position: Int, nanoseconds: UInt64) = (0, .max)
+            for position in Positions(participants & ~answered) {
+                let condition: PeerCondition = plan.link(at: position, of: view.messages).condition
+                // A proposer whose prepares are refused gets few samples. If its time decayed meanwhile, it would stop waiting
+                // for distant promises, and lose its place.
+                let time: UInt64 = max(condition.reads.expectedNanoseconds, condition.writes.expectedNanoseconds)
+                if time <= next.nanoseconds { next = (position, time) }
+            }
+            (answered, nanoseconds) = (answered | 1 << UInt64(next.position), next.nanoseconds)
+        }
+        self.init(milliseconds: UInt16(clamping: nanoseconds / 1_000_000))
+        if priority > run.request.timeouts.contention { self = .short }
+    }
+
+    var isShort: Bool { milliseconds == 0 }
+
+    /// Returns some quarters of a round, but no less than a minimum. Arithmetic on a `Duration` has 128 bits, and is much slower.
+    private func quarters(_ count: Int, atLeast minimumMilliseconds: Int = 0) -> Duration {
+        .microseconds(max(1_000 * minimumMilliseconds, 250 * count * Int(milliseconds)))
+    }
+
+    /// How long a promised ballot has priority: a transaction takes three rounds from its promise to its settlement.
+    var priority: Duration { quarters(16, atLeast: 200) }
+    /// How often a transaction that is still reading renews its priority.
+    var renewalInterval: Duration { quarters(8, atLeast: 100) }
+    /// How long a refused proposer keeps its place. It asks again within a round and a backoff.
+    var place: Duration { quarters(10) }
+    /// How long to wait for further responses after a rejection, which makes the round likely to fail.
+    var rejectionTimeout: Duration { quarters(6, atLeast: 50) }
+    var longestBackoff: Duration { quarters(1, atLeast: 50) }
+    /// The time that a request has to use its first promise. The others have waited for it meanwhile.
+    var turn: Duration { quarters(8) }
+}
