@@ -95,7 +95,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         }
         do throws(ReplicaError) {
             guard let position = try replica.writeImmediately(body, to: table, ticket) else {
-                return writeLater([UInt8](copying: body), ticket, sender, reply)
+                return try writeWithViews(body, table, ticket, sender, reply)
             }
             if reply.isTraced { messages.trace(of: reply)?.addWrite(to: table) }
             let tag: Int = freeSlots.last ?? waiting.count
@@ -109,6 +109,21 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         } catch {
             guard error.isTemporary else { return reject(reply, error) }
             writeLater([UInt8](copying: body), ticket, sender, reply)
+        }
+    }
+
+    @inline(never)
+    private func writeWithViews(
+        _ body: RawSpan, _ table: TableStore, _ ticket: WriteTicket, _ sender: NodeID, _ reply: ReplyAddress
+    ) throws(ReplicaError) {
+        guard let write = try replica.writeWithViews(body, to: table, ticket) else {
+            return writeLater([UInt8](copying: body), ticket, sender, reply)
+        }
+        if reply.isTraced { messages.trace(of: reply)?.addWrite(to: table) }
+        let remaining: UInt64 =
+            reply.deadlineNanoseconds &- min(reply.deadlineNanoseconds, host.time.monotonicNanoseconds)
+        replica.whenAcknowledgeable(write, timeoutMilliseconds: UInt32(clamping: remaining / 1_000_000)) { [self] in
+            respond(reply, $0)
         }
     }
 
@@ -142,6 +157,11 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         }
         waiting[slotIndex] = nil
         freeSlots.append(slotIndex)
+        respond(reply, end)
+    }
+
+    @inline(__always)
+    private func respond(_ reply: ReplyAddress, _ end: DurabilityOutcome) {
         switch end {
         case .durable: acknowledge(reply)
         case .failed(let failure): reject(reply, .storage(failure))

@@ -14,6 +14,9 @@ package protocol ViewMaintenance: AnyObject, Sendable {
     /// Called with each mutation, of any table, that arrives by a hint or a repair.
     func noteCopied(_ mutation: RawSpan, to table: UUID)
 
+    /// As `ReplicaShard.writeWithViews`.
+    func write(_ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) -> ViewWrite?
+
     /// As `ReplicaShard.applyWhenAdmitted`.
     func apply(_ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
         -> LogPosition

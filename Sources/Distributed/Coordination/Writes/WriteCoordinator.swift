@@ -277,7 +277,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         if operation.ticket.origin == .batchLog { return writeLocallyLater([UInt8](copying: mutation), operation) }
         do throws(ReplicaError) {
             guard let position = try replica.writeImmediately(mutation, to: table, operation.ticket) else {
-                return writeLocallyLater([UInt8](copying: mutation), operation)
+                return try writeLocallyWithViews(mutation, table, operation, timeoutMilliseconds)
             }
             operation.trace?.addWrite(to: table)
             if !replica.wait(
@@ -290,6 +290,20 @@ public final class WriteCoordinator: @unchecked Sendable {
                 return operation.recordLocalFailure(error, generation: operation.generation)
             }
             writeLocallyLater([UInt8](copying: mutation), operation)
+        }
+    }
+
+    @inline(never)
+    private func writeLocallyWithViews(
+        _ mutation: RawSpan, _ table: TableStore, _ operation: WriteOperation, _ timeoutMilliseconds: UInt32
+    ) throws(ReplicaError) {
+        let generation: UInt64 = operation.generation
+        guard let write = try replica.writeWithViews(mutation, to: table, operation.ticket) else {
+            return writeLocallyLater([UInt8](copying: mutation), operation)
+        }
+        operation.trace?.addWrite(to: table)
+        replica.whenAcknowledgeable(write, timeoutMilliseconds: timeoutMilliseconds) {
+            operation.writeEnded(generation, $0)
         }
     }
 

@@ -31,9 +31,19 @@ struct DecodedRow: Equatable, Sendable {
         cells.reduce(max(marker?.timestamp ?? .min, deletion.timestamp)) { max($0, $1.timestamp) }
     }
 
-    func cell(of column: UInt16) -> DecodedCell? {
-        for index in cells.indices where cells[index].column == column { return cells[index] }
+    func cell(of column: UInt16) -> DecodedCell? { index(of: column).map { cells[$0] } }
+
+    /// The position of a column's first cell, for reading a field without a copy of the cell.
+    func index(of column: UInt16) -> Int? {
+        for index in cells.indices where cells[index].column == column { return index }
         return nil
+    }
+
+    /// Also true if neither row has one.
+    func hasSameCell(of column: UInt16, as other: DecodedRow) -> Bool {
+        let (own, theirs): (Int?, Int?) = (index(of: column), other.index(of: column))
+        guard let own, let theirs else { return own == theirs }
+        return cells[own] == other.cells[theirs]
     }
 
     /// Adds cells whose names the row does not have yet.

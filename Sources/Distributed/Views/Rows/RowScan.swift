@@ -10,6 +10,11 @@ final class RowScan: @unchecked Sendable {
         let shadow: Deletion
     }
 
+    enum Step {
+        case row(Row)
+        case blocked, end
+    }
+
     let cursor: ReadCursor
     private var partition: [UInt8] = []
     private(set) var partitionDeletion: Deletion = .none
@@ -30,16 +35,27 @@ final class RowScan: @unchecked Sendable {
 
     func next() async throws -> Row? {
         while true {
-            switch try cursor.step() {
-            case .end: return nil
+            switch try step() {
+            case .row(let row): return row
             case .blocked: try await cursor.load()
+            case .end: return nil
+            }
+        }
+    }
+
+    /// Like `next`, without waiting.
+    func step() throws -> Step {
+        while true {
+            switch try cursor.step() {
+            case .end: return .end
+            case .blocked: return .blocked
             case .partition:
                 partition = [UInt8](cursor.key)
                 partitionDeletion = cursor.partitionDeletion
                 ranges = RangeDeletions(sorted: cursor.rangeDeletions)
             case .row:
                 let key: RowKey = RowKey(partition: partition, clustering: [UInt8](cursor.clustering))
-                return Row(key: key, body: [UInt8](cursor.row), shadow: shadow(of: key.clustering))
+                return .row(Row(key: key, body: [UInt8](cursor.row), shadow: shadow(of: key.clustering)))
             }
         }
     }

@@ -135,7 +135,7 @@ final class ViewProjection: Sendable {
         guard let column = definition.keyColumnID else {
             return try removal(ofDeleted: written, in: new, at: key, now: now)
         }
-        guard old.cell(of: column) == new.cell(of: column), let late = try project(DecodedRow(written), at: key),
+        guard old.hasSameCell(of: column, as: new), let late = try project(DecodedRow(written), at: key),
             try late.key != project(new, at: key)?.key
         else { return nil }
         let update: ViewRow = removal(of: late, by: new, now: now)
@@ -150,9 +150,10 @@ final class ViewProjection: Sendable {
             guard let before = baseLayout.writtenValue(at: source, in: old) else { continue }
             if let after = baseLayout.writtenValue(at: source, in: new), after != before { return true }
         }
-        guard let column = definition.keyColumnID, let before = old.cell(of: column), let after = new.cell(of: column)
+        guard let column = definition.keyColumnID, let index = new.index(of: column), new.cells[index].ttl > 0,
+            let before = old.cell(of: column)
         else { return false }
-        return after.ttl > 0 && before.timestamp == after.timestamp && before.value != after.value
+        return before.timestamp == new.cells[index].timestamp && before.value != new.cells[index].value
     }
 
     /// The base cell that has the value of a view's key column as written. A scale takes the timestamp of that cell,

@@ -24,8 +24,9 @@ struct BaseChange: Sendable {
         var reader: MutationReader = try MutationReader(mutation.span.bytes)
         token = reader.token
         partition = [UInt8](copying: reader.key)
-        ranges.insert(
-            RangeDeletion(start: [], end: ClusteringBound.afterEverything, deletion: reader.partitionDeletion))
+        if case let deletion = reader.partitionDeletion, !deletion.isNone {
+            ranges.insert(RangeDeletion(start: [], end: ClusteringBound.afterEverything, deletion: deletion))
+        }
         while let row = try reader.nextRow() {
             let (clustering, body): ([UInt8], [UInt8]) = ([UInt8](copying: row.clustering), [UInt8](copying: row.body))
             if let earlier = rows.updateValue(body, forKey: clustering) {
@@ -43,6 +44,31 @@ struct BaseChange: Sendable {
         rows.keys.sorted { ByteOrder.precedes($0, $1) }.map { RowKey(partition: partition, clustering: $0) }
     }
 
+    /// For a mutation of a view, its only row; nil if it has none or several.
+    func soleViewRow(of view: UUID) throws(DecodingError) -> ViewRow? {
+        guard rows.count == 1, let (clustering, body) = rows.first else { return nil }
+        return ViewRow(
+            table: view, key: RowKey(partition: partition, clustering: clustering), row: try DecodedRow(body))
+    }
+
+    /// Like `writtenRows`, without waiting. Returns nil unless the mutation changes exactly one row, which is small and in memory.
+    func soleRowInMemory(of table: TableStore) throws -> Transition? {
+        guard ranges.isEmpty, rows.count == 1, let clustering = rows.first?.key else { return nil }
+        let scan: RowScan = RowScan(table, partition: partition, slices: [.row(clustering)])
+        switch try scan.step() {
+        case .blocked: return nil
+        case .row(let row): return row.body.count > BaseChange.inlineRowByteLimit ? nil : try transition(of: row)
+        case .end: return try transition(ofAbsent: clustering, scan)
+        }
+    }
+
+    private static var inlineRowByteLimit: Int { 8 << 10 }
+
+    private func transition(ofAbsent clustering: [UInt8], _ scan: RowScan) throws(DecodingError) -> Transition {
+        let key: RowKey = RowKey(partition: partition, clustering: clustering)
+        return try transition(of: RowScan.Row(key: key, body: [], shadow: scan.shadow(of: clustering)))
+    }
+
     /// Reads the rows that the mutation names.
     func writtenRows(in table: TableStore, _ memory: OldRowMemory) async throws -> [Transition] {
         if rows.isEmpty { return [] }
@@ -58,9 +84,7 @@ struct BaseChange: Sendable {
                 transitions.append(try transition(of: row))
                 if transitions.count < clusterings.count { stored = try await scan.next() }
             } else {
-                let key: RowKey = RowKey(partition: partition, clustering: clustering)
-                transitions.append(
-                    try transition(of: RowScan.Row(key: key, body: [], shadow: scan.shadow(of: clustering))))
+                transitions.append(try transition(ofAbsent: clustering, scan))
             }
         }
         return transitions

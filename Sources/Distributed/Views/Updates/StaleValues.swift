@@ -18,13 +18,15 @@ struct StaleValues {
     private let projection: ViewProjection
     private let table: TableStore
     private let now: Int64
-    /// The base table still has every tombstone from this second on.
-    private let cutoff: Int64
 
     init(_ projection: ViewProjection, table: TableStore, now: Int64) {
-        let options: TableOptions = projection.base.options
         (self.projection, self.table, self.now) = (projection, table, now)
-        cutoff = options.purgesImmediately ? now + 1 : options.gracePeriod.flooredStart(at: now, roundingFloorUp: true)
+    }
+
+    /// The base table still has every tombstone from this second on.
+    private var cutoff: Int64 {
+        let options: TableOptions = projection.base.options
+        return options.purgesImmediately ? now + 1 : options.gracePeriod.flooredStart(at: now, roundingFloorUp: true)
     }
 
     /// Whether an update is known, without a disk read, to reveal no such values.

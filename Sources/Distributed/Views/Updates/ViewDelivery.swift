@@ -49,7 +49,7 @@ final class ViewDelivery: @unchecked Sendable {
         if byteCount < 0 { resumeWriters(.write) }
     }
 
-    func wait(for completion: Awaited<Bool>, within limit: Duration) async {
+    private func wait(for completion: Awaited<Bool>, within limit: Duration) async {
         let timer: any LoopTimer = replica.store.loop.schedule(after: limit) { completion.finish(false) }
         _ = await completion.wait()
         timer.cancel()
@@ -60,7 +60,7 @@ final class ViewDelivery: @unchecked Sendable {
     /// The batch gets `backlog.nextSequence`, so the caller must not suspend between storing the batch and this call.
     func begin(
         _ batch: ViewBatch, after position: LogPosition, rest: (@Sendable () async throws -> Bool)?
-    ) -> Awaited<Bool> {
+    ) -> PendingViewUpdates {
         let kind: ViewBacklog.Kind = rest == nil ? .write : .sweep
         let byteCount: Int =
             batch.byteCount + batch.mutations.count * ViewBacklog.mutationOverhead
@@ -69,49 +69,29 @@ final class ViewDelivery: @unchecked Sendable {
             ViewBacklog.Entry(
                 kind: kind, base: batch.base, byteCount: byteCount,
                 startNanoseconds: replica.host.time.monotonicNanoseconds))
-        let completion: Awaited<Bool> = Awaited()
+        let pending: PendingViewUpdates = PendingViewUpdates()
         // An update that is not acknowledged gets a hint, and with it a suspect.
         let end: @Sendable () -> Void = { [self] in
             finish(sequence, kind)
-            completion.finish(true)
+            pending.end()
         }
-        let shard: ShardCoordination = sender.node.shards[replica.store.loop.index]
-        let awaited: ViewSender.Recipients = sender.awaitedRecipients(of: batch, on: shard)
-        if rest == nil, awaited == .all, replica.store.isDurable(position) {
-            sender.send([batch], to: .all) { [loop = replica.store.loop] _ in loop.execute { end() } }
-            return completion
+        guard let rest else {
+            replica.whenDurable(position) { [self, node = sender.node] outcome in
+                if case .durable = outcome { return BatchDelivery(batch, node, replica, pending, end).start() }
+                suspects.add(Suspect(wholeOf: batch.base))
+                end()
+            }
+            return pending
         }
         replica.host.background.run("deliver view updates", on: replica.store.loop) { [self, node = sender.node] in
             do {
                 try await replica.waitUntilDurable(position)
-                let sender: ViewSender = ViewSender(node: node)
-                guard rest == nil, awaited != .all else {
-                    _ = await sender.send([batch], to: rest == nil ? .all : .prompt)
-                    if try await rest?() == false { suspects.add(Suspect(wholeOf: batch.base)) }
-                    return end()
-                }
-                let (headStart, own, others): (Awaited<Bool>, Awaited<Bool>, Awaited<Bool>) = (
-                    Awaited(), Awaited(), Awaited()
-                )
-                sender.send([batch], to: awaited) { [loop = replica.store.loop] isSent in
-                    loop.execute {
-                        headStart.finish(isSent)
-                        own.finish(isSent)
-                    }
-                }
-                // A backup's copy that arrives just before the partner's starts a sync, and the partner waits for the next.
-                await wait(for: headStart, within: .milliseconds(2))
-                // Substitutes come on top of the usual recipients, because health may change between the two sends.
-                sender.send([batch], to: awaited == .partners ? .backups : .all) { [loop = replica.store.loop] isSent in
-                    loop.execute { others.finish(isSent) }
-                }
-                _ = await own.wait()
-                completion.finish(true)
-                _ = await others.wait()
+                _ = await ViewSender(node: node).send([batch], to: .prompt)
+                if try await !rest() { suspects.add(Suspect(wholeOf: batch.base)) }
             } catch { suspects.add(Suspect(wholeOf: batch.base)) }
             end()
         }
-        return completion
+        return pending
     }
 
     private func finish(_ sequence: Int64, _ kind: ViewBacklog.Kind) {

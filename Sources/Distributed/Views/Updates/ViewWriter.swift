@@ -11,6 +11,8 @@ import Storage
 ///                                                                ├─ updates for this shard
 ///                                                                └─ other updates, in the outbox ─▶ ViewDelivery
 ///
+/// A small write to one row that is in memory runs inline. Others run in a task.
+///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     private typealias Write = (mutation: [UInt8], table: TableStore)
@@ -35,8 +37,8 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     /// The large deletions that are still being applied to views, by partition.
     private var sweeps: [Token: [(scan: RowScan, ranges: RangeDeletions)]] = [:]
 
-    /// How long an acknowledgment waits for the view replicas, so that clients read their own writes.
-    private static let deliveryWait: Duration = .seconds(1)
+    /// A larger mutation takes a task, which counts its decoded rows.
+    private static var inlineByteLimit: Int { internalLimit(4 << 10, small: 72) }
 
     init(
         node: NodeCoordination, shard index: Int, outbox: TableDefinition, _ suspects: SuspectLogs,
@@ -129,6 +131,26 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             madeAt: replica.hintTimeForStoredRows(in: base))
     }
 
+    /// The steps of `apply` for one row. Nothing suspends between its read and its write, so it need not take the lock.
+    func write(_ bytes: RawSpan, to table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) -> ViewWrite? {
+        guard bytes.byteCount <= ViewWriter.inlineByteLimit, table.readReservation == 0 else { return nil }
+        let mutation: [UInt8] = [UInt8](copying: bytes)
+        let change: BaseChange = try decode(mutation)
+        if let view = keyedViews[table.id] {
+            let stale: StaleValues = StaleValues(view, table: table, now: replica.trustedSeconds)
+            guard (try? change.soleViewRow(of: table.id).map(stale.areRuledOut)) == true else { return nil }
+            return ViewWrite(try replica.write(mutation, to: table, ticket, with: []))
+        }
+        guard !locks.isHeld(change.token), sweeps[change.token] == nil, !delivery.isStopped,
+            !delivery.backlog.isFull(for: .write)
+        else { return nil }
+        var batch: ViewBatch = ViewBatch(base: table.id, baseToken: change.token, ticket: self.ticket(for: table.id))
+        guard let row = try? change.soleRowInMemory(of: table) else { return nil }
+        let derived: [Write] = record(try updates(of: [row], in: table.id), &batch, besides: mutation.count)
+        let position: LogPosition = try replica.write(mutation, to: table, ticket, with: derived)
+        return ViewWrite(position, batch.mutations.isEmpty ? nil : delivery.begin(batch, after: position, rest: nil))
+    }
+
     func apply(_ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
         -> LogPosition
     {
@@ -142,11 +164,11 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         }
         let memory: OldRowMemory = OldRowMemory(replica, viewCount: projections[table.id]?.count ?? 0)
         defer { memory.release() }
-        let (position, completion): (LogPosition, Awaited<Bool>?) = try await write(mutation, to: table, ticket, memory)
-        if let completion, [.client, .paxos, .readRepair].contains(ticket.origin) {
-            await delivery.wait(for: completion, within: ViewWriter.deliveryWait)
+        let written: ViewWrite = try await write(mutation, to: table, ticket, memory)
+        if let updates = written.updates, [.client, .paxos, .readRepair].contains(ticket.origin) {
+            await withUnsafeContinuation { waiter in updates.notify(on: replica.store.loop) { waiter.resume() } }
         }
-        return position
+        return written.position
     }
 
     private func decode(_ mutation: [UInt8]) throws(ReplicaError) -> BaseChange {
@@ -155,7 +177,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
 
     private func write(
         _ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket, _ memory: OldRowMemory
-    ) async throws(ReplicaError) -> (LogPosition, Awaited<Bool>?) {
+    ) async throws(ReplicaError) -> ViewWrite {
         let timeout: Duration = .nanoseconds(ReplicaShard.admissionTimeoutNanoseconds)
         let token: Token = Token(ofMutation: mutation.span.bytes) ?? .minimum
         guard await locks.enter(token, within: timeout, on: replica.store.loop) else {
@@ -195,13 +217,13 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         }
         if lacksRows { suspects.add(Suspect(wholeOf: table.id)) }
         guard let rest else {
-            return (
+            return ViewWrite(
                 position,
                 batch.mutations.isEmpty && !batch.isPartial ? nil : delivery.begin(batch, after: position, rest: nil)
             )
         }
         sweeps[change.token, default: []].append((rest, change.ranges))
-        return (
+        return ViewWrite(
             position, delivery.begin(batch, after: position) { [batch] in try await self.sweep(rest, change, batch) }
         )
     }
@@ -235,7 +257,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                     if projection.mayBeShadowed(from: row.old, to: row.new) {
                         for update in derived { suspects.add(Suspect(update, projection)) }
                     }
-                    updates += derived
+                    if updates.isEmpty { updates = derived } else { updates += derived }
                     let late: ViewRow? = try projection.removal(
                         ofLate: row.written, from: row.old, to: row.new, at: row.key, now: now)
                     if let late { updates.append(late) }
@@ -333,11 +355,10 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     private func staleValues(revealedBy change: BaseChange, _ view: ViewProjection, _ table: TableStore) async
         -> [Write]
     {
-        guard change.rows.count == 1, let (clustering, body) = change.rows.first else { return [] }
-        let key: RowKey = RowKey(partition: change.partition, clustering: clustering)
+        guard change.rows.count == 1, let key = change.keys.first else { return [] }
         let stale: StaleValues = StaleValues(view, table: table, now: replica.trustedSeconds)
         do {
-            let update: ViewRow = ViewRow(table: table.id, key: key, row: try DecodedRow(body))
+            guard let update = try change.soleViewRow(of: table.id) else { return [] }
             guard let finding = try await stale.find(for: update) else { return [] }
             // The sender may only have missed these values.
             suspects.add(Suspect(update, view))

@@ -5,8 +5,35 @@ import Environment
 import Primitives
 import Storage
 
-/// Writes that the hot path has encoded, and that need a task because they wait for a read or a lock.
+/// Writes that the hot path has encoded, and that read first. They need a task if they wait for a block or a lock.
 extension HotPath {
+    /// Applies the mutation in the buffer to a table with views, of which this node is the only replica.
+    @inline(never)
+    func writeWithViews(
+        _ statement: FastStatement, _ token: Token, _ ticket: WriteTicket, _ request: FastRequest,
+        _ observer: any FastObserver
+    ) throws(ReplicaError) -> FastOutcome {
+        let buffers: FastBuffers = self.buffers
+        let byteCount: Int = buffers.mutation.count
+        guard let write = try replica.writeWithViews(buffers.mutation.span, to: statement.store, ticket) else {
+            return continueInTask(statement, token, request, observer)
+        }
+        turnStepCount &+= 8
+        if write.updates == nil { return .written(write.position) }
+        let (level, tag): (Consistency, UInt64) = (request.parameters.consistency, request.tag)
+        beginWriteTask(byteCount: byteCount, observer)
+        replica.whenAcknowledgeable(write, timeoutMilliseconds: writeMilliseconds(for: request)) { [self] end in
+            let failure: (any Error)? =
+                switch end {
+                case .durable: nil
+                case .failed(let error): error
+                case .timedOut: CQLError.writeTimeout(.simple, level, received: 0, required: 1)
+                }
+            endWriteTask(byteCount: byteCount, observer, tag, failure)
+        }
+        return .pending
+    }
+
     /// Continues the write whose mutation is in the buffer, for a table with counters or views.
     @inline(never)
     func continueInTask(

@@ -39,7 +39,7 @@ extension HotPath {
             var ticket: WriteTicket = WriteTicket(.client)
             ticket.isSoleReplica = true
             guard let position = try replica.writeImmediately(buffers.mutation.span, to: statement.store, ticket) else {
-                return continueInTask(statement, token, request, observer)
+                return try writeWithViews(statement, token, ticket, request, observer)
             }
             return .written(position)
         } catch {
