@@ -53,6 +53,7 @@ extension ReadCoordinator {
         // A filter may pass the merge of two rows that it rejects, and read repair needs every cell.
         var unreduced: Round = round
         unreduced.request.pushdown = nil
+        if round.request.isEnlarged { unreduced.request.byteLimit = PageRequest.defaultByteLimit }
         return try await resolveMismatch(
             responses.map { ($0.position, $0.page.isReduced ? $0.page.withoutData : $0.page) }, collector.rule,
             unreduced, policy, alive)

@@ -94,8 +94,11 @@ package struct PageRequest: Sendable, Hashable {
         isScan && rowLimit >= internalLimit(1_000, small: 4) ? command.partitions.start.token : nil
     }
 
-    /// Whether it names so many partitions that its duration says nothing about the replica.
-    var isLong: Bool { further.count >= 32 }
+    /// Whether it reads so much that its duration says nothing about the replica.
+    var isLong: Bool { further.count >= 32 || isEnlarged }
+
+    /// Whether it covers more than an ordinary page, because a `Pushdown` is expected to leave little of it.
+    var isEnlarged: Bool { byteLimit > PageRequest.defaultByteLimit && further.isEmpty }
 
     func clipsRanges(in table: TableStore) -> Bool { clipsRanges && table.mayClipRanges }
 

@@ -1,4 +1,5 @@
-/// Chooses the row limits of replica requests when a SELECT uses only the first rows of each partition.
+/// Chooses the row limits of replica requests when a SELECT uses only the first rows of each partition, and enlarges the pages
+/// of one that returns little of what it reads.
 ///
 ///     one partition ─▶ request the rows needed ─▶ too few after the merge ─▶ retry with a larger limit
 ///     a range ─▶ replicas limit each partition ─▶ too few rows of some after the merge ─▶ `ShortPartitions`
@@ -21,6 +22,9 @@ struct PageSizing: Sendable {
     var refillLimit: Int = 0
     /// Whether an earlier page of the partition or range has been read.
     private(set) var isContinued: Bool = false
+    /// How many ordinary pages the next one covers.
+    private(set) var growth: Int = 1
+    private var mayGrow: Bool = true
 
     init(_ plan: SelectPlan, perPartitionLimit: Int, isRange: Bool) {
         let quota: Int = plan.isDistinct ? 1 : perPartitionLimit
@@ -52,6 +56,19 @@ struct PageSizing: Sendable {
         if skipsRest, rowCount <= 2 * quota { return shrink() }
         rowLimit = 4 * min(rowLimit, PageSizing.maximumRowLimit)
     }
+
+    /// Lets pages cover more rows while their responses stay small, so that a count or a filter takes few round trips.
+    ///
+    /// - Parameters:
+    ///   - sentByteCount: the size of the last response.
+    ///   - byteLimit: that of an ordinary page, which the next response should not exceed.
+    mutating func grow(sentByteCount: Int, byteLimit: Int, upTo limit: Int) {
+        guard mayGrow, quota == nil else { return }
+        growth = max(1, min(4 * growth, limit, growth * byteLimit / max(1, sentByteCount)))
+    }
+
+    /// Returns to ordinary pages: for good after a larger one has failed, and otherwise for the next page.
+    mutating func endGrowth(hasFailed: Bool) { (growth, mayGrow) = (1, mayGrow && !hasFailed) }
 
     private mutating func shrink() {
         if let quota { rowLimit = quota + PageSizing.spareRowCount }

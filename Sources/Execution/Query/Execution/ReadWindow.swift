@@ -4,6 +4,29 @@ import Environment
 ///
 /// A pure value, modeled on the concurrency factor of Cassandra's range scans.
 struct ReadWindow {
+    /// The stored sizes of the parts of one window. A single large part costs only its own further pages, and says nothing about
+    /// the others.
+    struct PartSizes {
+        private var largest: Int?
+        private var secondLargest: Int?
+        private var cutCount: Int = 0
+
+        var usualByteCount: Int { secondLargest ?? largest ?? 0 }
+
+        /// - Parameter wasCut: whether the part took more than one page.
+        mutating func add(byteCount: Int, wasCut: Bool) {
+            secondLargest = largest.map { max(secondLargest ?? 0, min($0, byteCount)) }
+            largest = max(largest ?? 0, byteCount)
+            if wasCut { cutCount += 1 }
+        }
+
+        /// Whether the rest of a window should be requested again in a narrower one, whose pages are larger.
+        func exceed(windowOf count: Int) -> Bool {
+            let pageByteCount: Int = ReadWindow.byteLimit(of: count)
+            return cutCount > 1 && pageByteCount < ReadWindow.byteLimit(of: 1) && usualByteCount >= pageByteCount
+        }
+    }
+
     /// The maximum number of requests in flight.
     static var maximumCount: Int { internalLimit(32, small: 3) }
     /// The maximum number of single rows in flight if they share requests (`RowLookups`).
@@ -15,7 +38,9 @@ struct ReadWindow {
 
     /// How many more parts will probably fill the page.
     private(set) var neededCount: Int
-    var count: Int { min(neededCount, ReadWindow.maximumCount) }
+    var count: Int { min(neededCount, fittingCount) }
+    /// How many parts get pages that will probably hold them whole.
+    private var fittingCount: Int = ReadWindow.maximumCount
     private var requestedCount = 0
 
     /// - Parameter readsAllParts: whether all parts will be needed, however many rows they have.
@@ -44,6 +69,18 @@ struct ReadWindow {
         }
         let needed: Double = Double(max(1, missingRowCount)) * Double(requestedCount) / Double(rows)
         neededCount = max(1, Int(min(0x1p62, needed.rounded(.up))))
+    }
+
+    /// Narrows the window if its parts were large. Otherwise each would need a further page, one part after another.
+    mutating func record(_ sizes: PartSizes) {
+        let usual: Int = sizes.usualByteCount
+        let count: Int = usual < ReadWindow.minimumByteLimit ? .max : ReadWindow.byteLimit / (usual / 2 * 3)
+        fittingCount = max(1, min(count, ReadWindow.maximumCount))
+    }
+
+    /// Returns by which factor the pages of `count` concurrent parts may grow, with this much memory for all reads.
+    static func growthLimit(of count: Int, memoryByteCount: Int) -> Int {
+        min(internalLimit(16, small: 3), min(16 << 20, memoryByteCount / 8) / (count * byteLimit(of: count)))
     }
 
     /// Returns the size limit of a page with some of the `count` parts that are in flight.

@@ -26,6 +26,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     private var rowByteCount: Int = 0
     /// The number of parts that are being read at once.
     private var concurrentCount: Int = 1
+    private var partSizes: ReadWindow.PartSizes = ReadWindow.PartSizes()
     private var readAhead: ReadAhead = ReadAhead()
     /// Whether a window may have more parts than requests. False once a shared request has not returned all its parts.
     private var hasWideWindows: Bool
@@ -61,7 +62,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         case satisfied
         /// The placement has changed or a joined read has failed. The commands remain to be read.
         case needsReplanning([ReadCommand])
-        /// Only this many parts of a wide window were read.
+        /// Only this many parts were read, because the window was too wide for their size.
         case stopped(count: Int)
     }
 
@@ -115,6 +116,7 @@ final class ReplicaPageRead: @unchecked Sendable {
             guard count > 0 else { continue }
             let rowCount: Int = run.rowCount - read.agreedRowCount - earlierRowCount
             window.record(completedCount: count, rows: rowCount, missingRowCount: run.missingRowCount)
+            window.record(partSizes)
         }
         return true
     }
@@ -141,7 +143,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     /// Requests several parts concurrently and consumes them in order.
     private func consume(_ parts: ArraySlice<PlacedRead>) async throws -> Progress {
         let byteLimit: Int = ReadWindow.byteLimit(of: parts.count)
-        (run.inputByteCount, concurrentCount) = (0, parts.count)
+        (run.inputByteCount, concurrentCount, partSizes) = (0, parts.count, ReadWindow.PartSizes())
         run.beginCommand()
         let tombstoneCount: Int = run.tombstones.pageCount
         if parts.count == 1, let only = parts.first {
@@ -157,7 +159,10 @@ final class ReplicaPageRead: @unchecked Sendable {
         }
         for (offset, part) in parts.enumerated() {
             switch try await consume(part, first: { try await first(offset) }) {
-            case .needsMore: continue
+            case .needsMore:
+                if offset + 1 < parts.count, partSizes.exceed(windowOf: parts.count) {
+                    return .stopped(count: offset + 1)
+                }
             case .stopped: return .stopped(count: offset)
             case .satisfied: return .satisfied
             case .needsReplanning(let unread):
@@ -415,9 +420,10 @@ final class ReplicaPageRead: @unchecked Sendable {
         if try await read.consumeAgreedRows(before: command) { return .satisfied }
         run.beginCommand()
         do {
-            var sized: SizedPage = try await first()
+            var (sized, byteCount): (SizedPage, Int) = (try await first(), 0)
             while true {
                 let page: MergedPage = sized.merged
+                byteCount += page.storedByteCount / max(1, page.pages.count)
                 let earlierRowCount: Int = run.rowCount
                 let reportedCount: Int = run.tombstoneCount + page.reportedTombstoneCount
                 run.tombstones.add(omitted: page.omittedTombstoneCount, counted: page.reportedTombstoneCount)
@@ -436,6 +442,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 }
                 guard let rest = rest(of: command, after: page.covered) else {
                     if !part.endsInside { try run.leavePartition() }
+                    partSizes.add(byteCount: byteCount, wasCut: sized.sizing.isContinued)
                     return .needsMore
                 }
                 if run.isPageFull { return .satisfied }
@@ -443,15 +450,41 @@ final class ReplicaPageRead: @unchecked Sendable {
                 run.inputByteCount -= 2 * page.byteCount
                 var sizing: PageSizing = sized.sizing
                 sizing.record(rowCount: run.rowCount - earlierRowCount, skipsRest: run.canSkipRestOfPartition)
-                sized = try await self.page(
-                    part, command, sizing, ReadWindow.byteLimit(of: aggregation?.width ?? 1),
-                    tombstoneCount: run.tombstones.pageCount)
+                sized = try await nextPage(part, command, sizing, after: page)
             }
         } catch is PlacementMoved {
             return .needsReplanning([command])
         } catch is PageSource.NotRead {
             return .stopped(count: 0)
         }
+    }
+
+    private func nextPage(_ part: PlacedRead, _ command: ReadCommand, _ last: PageSizing, after page: MergedPage)
+        async throws -> SizedPage
+    {
+        if run === read.run, run.limits.pageByteCount < .max { read.endSlowPage() }
+        let (width, tombstoneCount): (Int, Int) = (aggregation?.width ?? 1, run.tombstones.pageCount)
+        let byteLimit: Int = ReadWindow.byteLimit(of: width)
+        var sizing: PageSizing = last
+        let isFull: Bool = page.storedByteCount >= byteLimit || run.rowCountToFetch == SelectRun.maximumInnerPageSize
+        if isFull, !level.isSerial, run.permit?.hasLowPriority != true {
+            let memory: Int = proxy.coordination.replica.store.reads.coordinators.limit
+            sizing.grow(
+                sentByteCount: page.byteCount, byteLimit: byteLimit,
+                upTo: ReadWindow.growthLimit(of: width, memoryByteCount: memory))
+        }
+        // The next rows may all be returned, so the whole page counts until it has arrived.
+        var hasFailed: Bool = false
+        if case let enlarged = sizing.growth * byteLimit, enlarged > byteLimit, run.permit?.claim(enlarged) != false {
+            defer { run.permit?.use(-enlarged) }
+            do { return try await self.page(part, command, sizing, enlarged, tombstoneCount: tombstoneCount) } catch {
+                // It may have met more tombstones than an ordinary page may, or have overflowed a link.
+                guard case CQLError.readFailure = error else { throw error }
+                hasFailed = true
+            }
+        }
+        sizing.endGrowth(hasFailed: hasFailed)
+        return try await self.page(part, command, sizing, byteLimit, tombstoneCount: tombstoneCount)
     }
 
     /// Returns the unread remainder of a command, or nil if there is none.

@@ -22,7 +22,9 @@ struct ShortReads {
             let quota: Int? = run.limits.remainingInPartition < count ? sizing.partitionRowLimit : nil
             count += quota ?? (run.plan.table.statics.isEmpty ? 0 : 1)
         }
-        return min(count, SelectRun.maximumInnerPageSize, sizing.rowLimit)
+        return min(
+            count < SelectRun.maximumInnerPageSize ? count : SelectRun.maximumInnerPageSize * sizing.growth,
+            sizing.rowLimit)
     }
 
     /// Whether a request may read beyond the rows that are needed, even if its replicas agree.

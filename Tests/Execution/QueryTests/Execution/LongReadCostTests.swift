@@ -1,0 +1,73 @@
+import CQL
+import Cluster
+import Coordination
+import SimulatedHost
+import Testing
+
+/// A read that returns little of what it reads must not take a round trip for each page or partition.
+@Suite struct LongReadCostTests {
+    private func cluster(keys: Range<Int>, rowCount: Int, byteCount: Int, limits: QueryLimits = QueryLimits()) throws
+        -> ClusterUnderTest
+    {
+        let cluster = try ClusterUnderTest(
+            limits: limits, formats: .newest, "CREATE TABLE ks.t (k int, c int, v int, p text, PRIMARY KEY (k, c))")
+        let padding = String(repeating: "x", count: byteCount)
+        let step = max(1, min(1_000, 200_000 / byteCount))
+        for key in keys {
+            for first in stride(from: 0, to: rowCount, by: step) {
+                let list = (first..<min(first + step, rowCount)).map(String.init).joined(separator: ", ")
+                try cluster.run("UPDATE t SET v = 1, p = '\(padding)' WHERE k = \(key) AND c IN (\(list))", .all)
+            }
+        }
+        return cluster
+    }
+
+    private func roundTrips(_ statement: String, _ rows: [String], in cluster: ClusterUnderTest) throws -> UInt64 {
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(20), maximum: .milliseconds(20))
+        let start = cluster.world.nowNanoseconds
+        #expect(try Array(cluster.pages(statement, .all, size: 5_000).joined()) == rows, "\(statement.prefix(60))")
+        return (cluster.world.nowNanoseconds - start) / 40_000_000
+    }
+
+    /// Ordinary pages would be 24 in the first case, and 16 in the second.
+    @Test(arguments: [(1_200, 20_000), (80_000, 1)]) func pagesOfALongPartitionGrow(rowCount: Int, byteCount: Int)
+        throws
+    {
+        let cluster = try cluster(keys: 0..<1, rowCount: rowCount, byteCount: byteCount)
+        try cluster.run("UPDATE t SET v = 2 WHERE k = 0 AND c = \(rowCount - 7)", .all)
+        #expect(try roundTrips("SELECT count(*) FROM t WHERE k = 0", ["\(rowCount)"], in: cluster) <= 6)
+        #expect(
+            try roundTrips("SELECT c FROM t WHERE k = 0 AND v = 2 ALLOW FILTERING", ["\(rowCount - 7)"], in: cluster)
+                <= 6)
+        guard rowCount < 5_000 else { return }
+        #expect(try roundTrips("SELECT c FROM t WHERE k = 0", (0..<rowCount).map(String.init), in: cluster) <= 7)
+    }
+
+    @Test func aDifferenceInAnEnlargedPageIsMerged() throws {
+        let cluster = try cluster(keys: 0..<1, rowCount: 600, byteCount: 20_000)
+        try cluster.alone(1) { try $0.run("DELETE FROM t WHERE k = 0 AND c IN (200, 500)", on: 1, .one) }
+        #expect(try roundTrips("SELECT count(*) FROM t WHERE k = 0", ["598"], in: cluster) <= 30)
+    }
+
+    /// Each ordinary page has fewer tombstones than the limit, and an enlarged one has more.
+    @Test func anEnlargedPageFailsNoReadOnItsTombstones() throws {
+        var limits = QueryLimits()
+        limits.tombstoneFailureCount = 1_500
+        let cluster = try cluster(keys: 0..<1, rowCount: 30_000, byteCount: 1, limits: limits)
+        for first in stride(from: 0, to: 30_000, by: 5_000) {
+            let list = stride(from: first, to: first + 5_000, by: 5).map(String.init).joined(separator: ", ")
+            try cluster.run("DELETE FROM t WHERE k = 0 AND c IN (\(list))", .all)
+        }
+        #expect(try cluster.rows("SELECT count(*) FROM t WHERE k = 0", .all) == ["24000"])
+    }
+
+    /// Each partition is a little larger than its share of a full window.
+    @Test func largePartitionsOfAnINAreReadSeveralAtATime() throws {
+        let cluster = try cluster(keys: 0..<64, rowCount: 30, byteCount: 5_000)
+        let keys = (0..<64).map(String.init).joined(separator: ", ")
+        #expect(try roundTrips("SELECT count(*) FROM t WHERE k IN (\(keys))", ["1920"], in: cluster) <= 10)
+        let rows = (0..<64).flatMap { key in (0..<30).map { "\(key) | \($0)" } }
+        #expect(try roundTrips("SELECT k, c FROM t WHERE k IN (\(keys))", rows, in: cluster) <= 10)
+    }
+}
