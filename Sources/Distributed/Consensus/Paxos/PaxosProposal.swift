@@ -65,6 +65,12 @@ package struct PaxosProposal: Hashable, Sendable {
 
     /// The same decision, for replicas to record once a quorum has its rows.
     package var withoutMutation: PaxosProposal {
+        // Each serial read in flight would keep a copy of a large mutation.
+        guard value.mutation.count <= 1 << 10 else {
+            return PaxosProposal(
+                ballot: ballot, origin: origin, ancestors: ancestors, mutation: [], transaction: transaction,
+                outcome: outcome, repeatable: repeatable)
+        }
         var rest: PaxosProposal = self
         rest.hasMutation = false
         return rest

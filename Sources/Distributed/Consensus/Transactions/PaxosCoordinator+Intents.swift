@@ -31,10 +31,18 @@ extension PaxosCoordinator {
         // An abort takes four rounds. If they are long, each request in turn would give up halfway, and none would commit.
         let deadline: UInt64 = max(
             run.deadlineNanoseconds, run.roundTime.isShort ? 0 : run.request.timeouts.contentionDeadline(host.time))
+        let (since, timeouts, trace): (Int64, PaxosTimeouts, RequestTrace?) = (
+            run.since, run.request.timeouts, run.trace
+        )
         do {
-            _ = try await resolver.resolve(
-                record, since: run.since, deadline: deadline, run.request.timeouts, run.trace)
-            return true
+            guard deadline > run.deadlineNanoseconds else {
+                _ = try await resolver.resolve(record, since: since, deadline: deadline, timeouts, trace)
+                return true
+            }
+            // The resolution goes on after the request has timed out.
+            return try await host.within(run.remainingTime, on: loop, "wait for a resolution") {
+                try await resolver.resolve(record, since: since, deadline: deadline, timeouts, trace)
+            } != nil
         } catch CoordinationFailure.unavailable(let level, let required, let alive) where run.attempts.isEmpty {
             throw CoordinationFailure.unavailable(level, required: required, alive: alive)
         } catch CoordinationFailure.blocked(let level, let required, let alive, let reason) where run.attempts.isEmpty {

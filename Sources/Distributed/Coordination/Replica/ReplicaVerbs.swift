@@ -46,7 +46,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         let all: [ReplicaVerbs] = messages.enumerated().map { ReplicaVerbs($0.offset, $0.element, node, host) }
         for verbs in all {
             let writes: [Verb] = [.mutation, .forwardedMutation, .checkedMutation, .checkedForwardedMutation]
-            for verb in writes + [.readRepair, .readRange, .findPlaces] {
+            for verb in writes + [.readRepair, .readRange, .findPlaces, .paxosRecordGroup] {
                 verbs.messages.handle(verb, by: verbs)
             }
         }
@@ -61,6 +61,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         case .checkedForwardedMutation: forward(.checkedMutation, body, sender, reply)
         case .readRange: reads.read(body, sender, reply)
         case .findPlaces: reads.search(body, reply)
+        case .paxosRecordGroup: recordGroup(body, reply)
         default: messages.fail(reply, code: 0, reason: "This node does not support the message type")
         }
     }
@@ -211,6 +212,13 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
                 fail(reply, error)
             }
         }
+    }
+
+    /// Records a transaction or a logged batch for a backup.
+    private func recordGroup(_ body: RawSpan, _ reply: ReplyAddress) {
+        do { replica.recordGroup(try WriteGroup.decode(body)) } catch { return fail(reply, error) }
+        messages.renewClock()
+        acknowledge(reply)
     }
 
     private func repair(_ body: RawSpan, _ reply: ReplyAddress) {

@@ -23,7 +23,7 @@ package struct WriteGroupRecorders {
 /// The mutations of a transaction or logged batch, without their change stamps.
 ///
 ///     group := (vint length · mutation)*
-package enum WriteGroup {
+enum WriteGroup {
     static func encode(_ changes: [[UInt8]]) -> [UInt8] {
         var writer: ByteWriter = ByteWriter()
         for mutation in changes.lazy.map(mutation(of:)) {
@@ -33,7 +33,7 @@ package enum WriteGroup {
         return writer.array()
     }
 
-    package static func decode(_ bytes: RawSpan) throws(DecodingError) -> [[UInt8]] {
+    static func decode(_ bytes: RawSpan) throws(DecodingError) -> [[UInt8]] {
         var reader: ByteReader = ByteReader(bytes)
         var mutations: [[UInt8]] = []
         while !reader.isAtEnd {
@@ -52,7 +52,7 @@ package enum WriteGroup {
 
 extension ReplicaShard {
     /// Records a transaction or logged batch that is certain to be applied, before any part of it is.
-    package func recordGroup(_ changes: [[UInt8]]) {
+    func recordGroup(_ changes: [[UInt8]]) {
         #if PLANTS
         if InjectedBug.isEnabled(.backupTearsGroups) { return }
         #endif

@@ -44,6 +44,10 @@ struct TransactionSelect: Sendable {
     func commands() throws -> [ReadCommand] {
         var own: Bindings = bindings
         own.meter = WorkMeter()
+        // Invalid values must be reported before the transaction waits for its partitions.
+        _ = try SelectRead.offset(plan, own, limit: try SelectRead.limit(plan.limit, own))
+        _ = try SelectRead.limit(plan.perPartitionLimit, own)
+        for filter in plan.restrictions.filters { try filter.checkValues(own) }
         let slices: [ClusteringSlice] = try plan.restrictions.slices(plan.table, own)
         return try plan.partitionKeys(own).map { (key: [UInt8]) in
             ReadCommand(

@@ -88,6 +88,8 @@ import Testing
         var best = PeerCondition.Yardstick()
         for estimate in [slow, fast] { best.include(estimate.condition(at: later)) }
         #expect(slow.condition(at: later).writeLag(behind: best) == lagMilliseconds * Self.millisecond)
+        slow.add(answers(.write, 1), at: later)
+        #expect(slow.condition(at: later).writeLag(behind: best) == 0)
     }
 
     @Test func aNodeWithoutWritesIsAYardstickOnlyWhereItCanBeTried() {

@@ -102,6 +102,17 @@ import Testing
         }
     }
 
+    @Test func anInvalidLimitInATransactionIsReportedWithoutAQuorum() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            let client = try await nodes.cluster.clients.start(on: nodes[0], version: .v4)
+            let select = try await client.prepare(
+                "BEGIN TRANSACTION SELECT v FROM k.t WHERE id = 1 LIMIT ?; COMMIT TRANSACTION")
+            try await nodes.kill(1, 2)
+            client.send(client.executions(select, [[Self.int(0)]]))
+            #expect(try await client.next().error?.message.contains("LIMIT") == true)
+        }
+    }
+
     /// With one replica and a periodic commit log, every message of a round is answered inline.
     @Test(arguments: [
         "UPDATE k.t SET v = 1 WHERE id = 1 IF v = null",

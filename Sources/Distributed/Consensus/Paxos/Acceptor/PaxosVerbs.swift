@@ -44,7 +44,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
             let verbs = PaxosVerbs(index, shard, node, replicas, host)
             for verb in [
                 Verb.paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosPropose, .paxosCommit,
-                .paxosRecordGroup, .paxosTimedPrepare, .paxosForwardedCommit,
+                .paxosTimedPrepare, .paxosForwardedCommit,
             ] {
                 shard.handle(verb, by: verbs)
             }
@@ -102,9 +102,6 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
             let token: Token = message.token
             // The request has passed this fence, so it was planned by this placement or a later one.
             return CommitStep(message, token, plannedAt: messages.requiredEpoch, on: replica(of: token))
-        case .paxosRecordGroup:
-            node.shards[loop.index].recordGroup(try WriteGroup.decode(body))
-            beginReply(reply)?.end()
         default: messages.fail(reply, code: 0, reason: "This node does not support the message type")
         }
         return nil

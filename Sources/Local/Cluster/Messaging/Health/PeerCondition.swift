@@ -83,12 +83,11 @@ package struct PeerCondition: Sendable, Equatable {
     /// A node that is avoided gets no writes, so their estimate decays. Probes still measure its link, which a write crosses too.
     package func writeLag(behind best: Yardstick) -> UInt64 {
         if isSilent || isStalled { return HealthEstimate.ceilingNanoseconds }
-        let roundTrip: UInt64 = reads.nanoseconds &- min(reads.nanoseconds, disk.nanoseconds)
-        return max(
-            writes.lag(behind: best.writes, slack: PeerCondition.writeSlackNanoseconds),
-            Delay(roundTrip).lag(
-                behind: best.writes == .max ? best.reads : max(best.reads, best.writes),
-                slack: PeerCondition.writeSlackNanoseconds))
+        let lag: UInt64 = writes.lag(behind: best.writes, slack: PeerCondition.writeSlackNanoseconds)
+        guard writes.yardstick == .max else { return lag }
+        let roundTrip: Delay = Delay(reads.nanoseconds &- min(reads.nanoseconds, disk.nanoseconds))
+        let usual: UInt64 = best.writes == .max ? best.reads : max(best.reads, best.writes)
+        return max(lag, roundTrip.lag(behind: usual, slack: PeerCondition.writeSlackNanoseconds))
     }
 }
 
