@@ -17,6 +17,9 @@ package protocol ViewMaintenance: AnyObject, Sendable {
     /// As `ReplicaShard.writeWithViews`.
     func write(_ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) -> ViewWrite?
 
+    /// As `ReplicaShard.viewUpdates`.
+    func updates(ofDecisionIn token: Token) -> PendingViewUpdates?
+
     /// As `ReplicaShard.applyWhenAdmitted`.
     func apply(_ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
         -> LogPosition

@@ -1,3 +1,4 @@
+package import DataModel
 package import Environment
 package import Storage
 
@@ -16,8 +17,8 @@ package struct ViewWrite {
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class PendingViewUpdates: @unchecked Sendable {
-    private var isEnded: Bool = false
-    private var completion: (() -> Void)?
+    package private(set) var isEnded: Bool = false
+    private var completions: [() -> Void] = []
     private var timer: (any LoopTimer)?
 
     private static var waitLimit: Duration { .seconds(1) }
@@ -28,31 +29,36 @@ package final class PendingViewUpdates: @unchecked Sendable {
     package func end() {
         isEnded = true
         timer.take()?.cancel()
-        completion.take()?()
+        for completion in exchange(&completions, with: []) { completion() }
     }
 
     /// Calls `completion` when the updates have arrived or have taken too long, possibly before this returns.
     package func notify(on loop: any Loop, _ completion: @escaping () -> Void) {
         if isEnded { return completion() }
-        self.completion = completion
-        timer = loop.schedule(after: PendingViewUpdates.waitLimit) { [self] in end() }
+        completions.append(completion)
+        timer = timer ?? loop.schedule(after: PendingViewUpdates.waitLimit) { [self] in end() }
     }
 }
 
 extension ReplicaShard {
-    /// Passes a client's mutation through the views stage without a task, after `writeImmediately` has returned nil for it.
+    /// Passes a client's mutation or a Paxos decision through the views stage without a task, after `writeImmediately` has
+    /// returned nil for it.
     ///
     /// - Returns: nil, with nothing applied, if it must wait for a block, a lock, space or a feed. It then needs
     ///   `applyWhenAdmitted`.
     package func writeWithViews(_ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket) throws(ReplicaError)
         -> ViewWrite?
     {
-        guard ticket.origin == .client, !table.writeStages.contains(.feed) else { return nil }
+        guard ticket.origin == .client || ticket.origin == .paxos, table.writeStages == .views else { return nil }
         do { return try views?.write(mutation, to: table, ticket) } catch {
             guard error.isTemporary else { throw error }
             return nil
         }
     }
+
+    /// The view updates of a partition's last Paxos decision, while they are on their way. The views stage does not wait for
+    /// them, because the acceptor holds the partition's lock.
+    package func viewUpdates(ofDecisionIn token: Token) -> PendingViewUpdates? { views?.updates(ofDecisionIn: token) }
 
     /// Like `whenDurable`, but it first waits for the write's view updates.
     package func whenAcknowledgeable(

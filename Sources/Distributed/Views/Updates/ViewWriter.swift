@@ -36,6 +36,8 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     private let locks: PartitionLocks = PartitionLocks()
     /// The large deletions that are still being applied to views, by partition.
     private var sweeps: [Token: [(scan: RowScan, ranges: RangeDeletions)]] = [:]
+    /// The updates of Paxos decisions that are still waited for, by partition.
+    private var decisions: [Token: PendingViewUpdates] = [:]
 
     /// A larger mutation takes a task, which counts its decoded rows.
     private static var inlineByteLimit: Int { internalLimit(4 << 10, small: 72) }
@@ -148,7 +150,22 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         guard let row = try? change.soleRowInMemory(of: table) else { return nil }
         let derived: [Write] = record(try updates(of: [row], in: table.id), &batch, besides: mutation.count)
         let position: LogPosition = try replica.write(mutation, to: table, ticket, with: derived)
-        return ViewWrite(position, batch.mutations.isEmpty ? nil : delivery.begin(batch, after: position, rest: nil))
+        return ViewWrite(position, batch.mutations.isEmpty ? nil : deliver(batch, after: position, ticket))
+    }
+
+    func updates(ofDecisionIn token: Token) -> PendingViewUpdates? { decisions[token] }
+
+    private func deliver(
+        _ batch: ViewBatch, after position: LogPosition, _ ticket: WriteTicket,
+        rest: (@Sendable () async throws -> Bool)? = nil
+    ) -> PendingViewUpdates {
+        let updates: PendingViewUpdates = delivery.begin(batch, after: position, rest: rest)
+        guard ticket.origin == .paxos else { return updates }
+        decisions[batch.baseToken] = updates
+        updates.notify(on: replica.store.loop) { [self, token = batch.baseToken] in
+            if decisions[token] === updates { decisions[token] = nil }
+        }
+        return updates
     }
 
     func apply(_ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
@@ -165,7 +182,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         let memory: OldRowMemory = OldRowMemory(replica, viewCount: projections[table.id]?.count ?? 0)
         defer { memory.release() }
         let written: ViewWrite = try await write(mutation, to: table, ticket, memory)
-        if let updates = written.updates, [.client, .paxos, .readRepair].contains(ticket.origin) {
+        if let updates = written.updates, ticket.origin == .client || ticket.origin == .readRepair {
             await withUnsafeContinuation { waiter in updates.notify(on: replica.store.loop) { waiter.resume() } }
         }
         return written.position
@@ -219,12 +236,12 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         guard let rest else {
             return ViewWrite(
                 position,
-                batch.mutations.isEmpty && !batch.isPartial ? nil : delivery.begin(batch, after: position, rest: nil)
+                batch.mutations.isEmpty && !batch.isPartial ? nil : deliver(batch, after: position, ticket)
             )
         }
         sweeps[change.token, default: []].append((rest, change.ranges))
         return ViewWrite(
-            position, delivery.begin(batch, after: position) { [batch] in try await self.sweep(rest, change, batch) }
+            position, deliver(batch, after: position, ticket) { [batch] in try await self.sweep(rest, change, batch) }
         )
     }
 

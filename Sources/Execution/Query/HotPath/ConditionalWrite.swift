@@ -71,7 +71,7 @@ extension HotPath {
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
-    /// The row is too large to go uncounted, or the table has gained a change feed since the request began.
+    /// The values need a conversion, or the table has gained a change feed since the request began.
     private struct NeedsGeneralPath: Error {}
 
     private let statement: FastStatement
@@ -86,6 +86,8 @@ private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
     private var refusals: [(ballot: Ballot, rows: QueryRows)] = []
     /// The last mutation that it has chosen.
     private var written: [UInt8] = []
+    /// Set once it has read a row that is too large to go uncounted.
+    private var permit: ReadPermit?
 
     init(
         _ statement: FastStatement, _ request: FastRequest, _ token: Token, _ timeToLive: UInt32, _ hotPath: HotPath,
@@ -98,11 +100,7 @@ private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
 
     func choose(_ pages: [MergedPage], under ballot: Ballot, tie: UInt64) throws -> [UInt8] {
         guard hotPath.replica.changes?.log(of: statement.store.id) == nil else { throw NeedsGeneralPath() }
-        guard pages.reduce(0, { $0 + $1.byteCount }) <= ReadMemory.smallReadByteCount / 2 else {
-            statement.pages.recordMiss()
-            throw NeedsGeneralPath()
-        }
-        statement.pages.recordHit()
+        count(pages)
         return try body.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
             var own: FastRequest = request
             own.body = bytes
@@ -125,6 +123,16 @@ private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
             written = mutation
             return mutation
         }
+    }
+
+    /// Counts a large row as the general path does. Starting again there would waste a round for each request to a hot row.
+    private func count(_ pages: [MergedPage]) {
+        let byteCount: Int = pages.reduce(0) { $0 + $1.byteCount }
+        guard byteCount > ReadMemory.smallReadByteCount / 2 else { return statement.pages.recordHit() }
+        guard permit == nil, case let reads = hotPath.store.reads else { return }
+        statement.pages.recordMiss()
+        permit = ReadPermit(reads, reads.coordinators, shares: ServiceLevel.fullShares)
+        permit?.use(TransactionBudget.copyCount * byteCount)
     }
 
     /// Returns the result if the condition fails.
@@ -170,6 +178,7 @@ private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
 
     private func end(_ outcome: ConditionalOutcome) {
         hotPath.conditionalCount -= 1
+        permit.take()?.release()
         observer.holds(byteCount: -body.count)
         observer.conditionalWriteEnded(request.tag, outcome)
     }

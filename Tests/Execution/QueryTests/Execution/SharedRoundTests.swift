@@ -93,6 +93,31 @@ import Testing
         #expect(answers.map(\.milliseconds).sorted()[answers.count / 2] <= 3 * 80 * coordinatorCount)
     }
 
+    /// The first client renews a lease. Each read that meets it must not take a round trip after all others that have.
+    @Test(arguments: [false, true], [0, 1]) func serialReadsThatMeetAWriteDoNotQueue(readsOwnRow: Bool, writer: Int)
+        throws
+    {
+        let cluster = try cluster()
+        try cluster.run("INSERT INTO w (k, s) VALUES (0, 0) IF NOT EXISTS")
+        try setRoundTrip(80, in: cluster)
+        let (node, time) = (try #require(cluster.nodes[writer]), cluster.machines[0].host.time)
+        let answers = try load(cluster, through: Array(repeating: 0, count: 32), seconds: 6, level: .serial) {
+            for number in 1...7 {
+                try await time.sleep(for: .milliseconds(500))
+                let result = await Self.send(
+                    "UPDATE w SET s = \(number), v = 1 WHERE k = 0 AND c = 0 IF s = \(number - 1)", to: node)
+                #expect(try result.get().hasPrefix("true"))
+            }
+        } _: { client, _ in
+            "SELECT s FROM w WHERE k = 0 AND c IN (0, \(readsOwnRow ? client : 0))"
+        }
+        #expect(answers.allSatisfy { $0.text != nil && $0.milliseconds < 10 * 80 })
+        for own in Dictionary(grouping: answers, by: \.client).values {
+            let values = own.map { $0.text.flatMap { Int($0) } ?? 0 }
+            #expect(values == values.sorted() && values.last ?? 0 >= 5)
+        }
+    }
+
     @Test func aConditionThatFailsTakesOneRoundTrip() throws {
         let cluster = try cluster()
         try setRoundTrip(80, in: cluster)

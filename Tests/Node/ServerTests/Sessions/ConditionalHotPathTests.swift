@@ -102,6 +102,25 @@ import Testing
         }
     }
 
+    /// The small rows keep the statement on the hot path.
+    @Test func writesToALargeRowShareRounds() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.query("CREATE TABLE k.large (id int PRIMARY KEY, v int, b text)")
+            try await nodes.query(
+                "INSERT INTO k.large (id, b) VALUES (0, '\(String(repeating: "x", count: 40_000))')", .all)
+            for id in 1...32 { try await nodes.query("INSERT INTO k.large (id) VALUES (\(id))", .all) }
+            let client = try await nodes.cluster.clients.start(on: nodes[0], version: .v4)
+            let update = try await client.prepare("UPDATE k.large SET v = 1 WHERE id = ? IF EXISTS")
+            let world = nodes.cluster.world
+            world.network.defaultLink.latency = SimulatedLatency(minimum: .milliseconds(20), maximum: .milliseconds(20))
+            let start = world.nowNanoseconds
+            let values = (1...32).flatMap { [[Self.int(0)], [Self.int($0)]] }
+            client.send(client.executions(update, values, options: QueryOptions(consistency: .quorum)))
+            for answer in try await client.next(64) { #expect(try answer.rows() == [[[1]]]) }
+            #expect((world.nowNanoseconds - start) / 40_000_000 <= 12)
+        }
+    }
+
     @Test func anInvalidLimitInATransactionIsReportedWithoutAQuorum() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             let client = try await nodes.cluster.clients.start(on: nodes[0], version: .v4)

@@ -47,6 +47,25 @@ import Testing
         }
     }
 
+    /// The first commits wait a second for the node. The next requests to their partitions must not wait behind them.
+    @Test(arguments: 1..<4) func aViewReplicaThatFallsSilentFailsNoConditionalWrite(silent: Int) throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
+            try await create("base", in: nodes)
+            let client = try await nodes.cluster.clients.start(on: nodes[0], version: .v4)
+            let update = try await client.prepare("UPDATE k.base SET g = ? WHERE id = ? IF v = null")
+            nodes[silent].machine.suspend()
+            defer { nodes[silent].machine.resume() }
+            for round in 0..<30 {
+                let values = (0..<8).map { [Self.int(8 * round + $0), Self.int($0)] }
+                client.send(client.executions(update, values, options: Self.quorum))
+                try await nodes.letTimePass(.milliseconds(10))
+            }
+            let start = nodes.cluster.world.nowNanoseconds
+            for answer in try await client.next(240) { #expect(answer.error == nil) }
+            #expect(nodes.cluster.world.nowNanoseconds - start < 1_000_000_000)
+        }
+    }
+
     /// The padding makes a write too large to run inline. Timestamps are random, so that many writes are late.
     @Test(arguments: [1, 5]) func theViewIsThatOfWritesWithTasks(nodeCount: Int) throws {
         try OperatedCluster.run(

@@ -8,7 +8,7 @@ import Storage
 /// One Paxos message on a replica, from its arrival to its response. A subclass gives the phases of its kind of message.
 ///
 /// The phases run inline. One that has to wait does so at its end, and the next phase runs afterwards. Only a wait for
-/// a block, for space, for a view or for metadata needs a task.
+/// a block, for space or for metadata needs a task.
 ///
 /// Confined to its shard's loop between `start` and the completion; `Sendable` is unchecked for that reason.
 class AcceptorStep: @unchecked Sendable {
@@ -36,6 +36,7 @@ class AcceptorStep: @unchecked Sendable {
     final private(set) var failure: (any Error)?
     /// For the message of another node: where to respond, and the size of the message.
     final var sender: (reply: ReplyAddress, byteCount: Int)?
+    private var viewUpdates: PendingViewUpdates?
     private var next: Phase = .place
     private var isWaiting: Bool = false
     private var exclusion: Exclusion = .none
@@ -160,6 +161,7 @@ class AcceptorStep: @unchecked Sendable {
         let mutation: [UInt8] = decision.mutation
         do throws(ReplicaError) {
             if try replica.shard.writeUnlessWaiting(mutation.span.bytes, to: target, dated) != nil { return }
+            if try replica.shard.writeWithViews(mutation.span.bytes, to: target, dated) != nil { return }
         } catch {
             guard error == .obsolete else { throw error }
             areRowsObsolete = true
@@ -168,6 +170,26 @@ class AcceptorStep: @unchecked Sendable {
         wait("apply a decision") { [self] in
             areRowsObsolete = try await !replica.applyRows(of: decision, to: target, ticket)
         }
+    }
+
+    // MARK: Views
+
+    /// Notes the view updates of the rows that were just applied, which `awaitViews` waits for. Call it under the lock.
+    final func noteViewUpdates() {
+        guard let updates = replica.shard.viewUpdates(ofDecisionIn: token) else { return }
+        // Other tables can have the same token.
+        if replica.shard.store.table(table)?.writeStages.contains(.views) == true { viewUpdates = updates }
+    }
+
+    /// Call it after `unlock`. Otherwise one view replica that has stopped would fail requests:
+    ///
+    /// 1. A commit waits a second for that replica.
+    /// 2. The partition's next ballots wait for the lock, and their commits then wait a second each.
+    final func awaitViews() {
+        invariant(exclusion == .none, "a step waits for views without its partition's lock")
+        guard let updates = viewUpdates.take(), !updates.isEnded else { return }
+        beginWait()
+        updates.notify(on: replica.loop) { [self] in resume() }
     }
 
     // MARK: Durability

@@ -42,8 +42,12 @@ final class CommitStep: AcceptorStep, @unchecked Sendable {
             _ = try apply(message.decision, ticket)
             return .record
         case .record:
+            noteViewUpdates()
             if try !record(message.decision, ticket) { position = replica.shard.store.log.lastPosition }
             return .sync
+        case .respond:
+            awaitViews()
+            return .end
         default:
             // An intent's record matters even without rows, and a ring change may already have streamed the state.
             if message.decision.isIntent, let epoch, !replica.shard.admission.isPlacementValid(epoch, false) {
@@ -51,7 +55,7 @@ final class CommitStep: AcceptorStep, @unchecked Sendable {
             }
             unlock()
             try sync()
-            return .end
+            return .respond
         }
     }
 

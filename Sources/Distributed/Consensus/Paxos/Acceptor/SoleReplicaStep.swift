@@ -69,8 +69,12 @@ final class SoleReplicaStep: AcceptorStep, @unchecked Sendable {
         case .record:
             // After a truncation the condition has to be evaluated again.
             guard let decision, !areRowsObsolete else { return .end }
+            noteViewUpdates()
             try write(replica.acceptor.commit(decision, stored.state).0)
             return .sync
+        case .respond:
+            awaitViews()
+            return .end
         default:
             // This covers the rows and the state that were read, which may not be durable yet.
             if decision == nil { position = replica.shard.store.log.lastPosition }
@@ -78,7 +82,7 @@ final class SoleReplicaStep: AcceptorStep, @unchecked Sendable {
             unlock()
             run.leave()
             try sync(timeoutMilliseconds: run.request.timeouts.write.messageMilliseconds)
-            return .end
+            return .respond
         }
     }
 

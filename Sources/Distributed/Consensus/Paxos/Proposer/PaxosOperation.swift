@@ -51,6 +51,7 @@ final class PaxosOperation: @unchecked Sendable {
     }
 
     private func fail(_ error: any Error) {
+        _ = run.shared.take()?.fail(run)
         run.leave()
         paxos.recordFailure(error, of: run)
         caller.failed(error)
@@ -66,10 +67,10 @@ final class PaxosOperation: @unchecked Sendable {
     private func readQuietly(_ round: PrepareRound) {
         run.highest = max(run.highest, round.highest)
         run.received = run.rule.received(round.promised)
-        guard let page = round.unanimousPage else { return run.holdsLock ? decide() : enter(mayBeGuest: false) }
-        do { _ = try caller.choose([MergedPage(pages: [page], covered: page.covered)], under: .none, tie: 0) } catch {
-            return fail(error)
-        }
+        guard let agreed = round.unanimousPage else { return run.holdsLock ? decide() : enter(mayBeGuest: true) }
+        let page: MergedPage = MergedPage(pages: [agreed], covered: agreed.covered)
+        do { _ = try caller.choose([page], under: .none, tie: 0) } catch { return fail(error) }
+        run.shared?.succeed(with: page)
         succeed(.none)
     }
 
@@ -80,7 +81,7 @@ final class PaxosOperation: @unchecked Sendable {
         hasWaited = true
         let guest: RoundGuest? =
             mayBeGuest && run.trace == nil && run.mayShare
-            ? RoundGuest(run.request, caller, on: paxos.loop) { [self] in roundEnded($0) } : nil
+            ? RoundGuest(run, caller) { [self] in roundEnded($0) } : nil
         run.queue(as: guest) { [self] timeout in
             if let timeout { fail(timeout) } else if run.holdsLock { entered() }
         }
@@ -89,7 +90,8 @@ final class PaxosOperation: @unchecked Sendable {
     private func roundEnded(_ end: RoundGuest.End) {
         switch end {
         case .decided(let ballot): succeed(ballot)
-        case .undecided: if run.remainingTime == .zero { fail(run.lockTimedOut()) } else { enter(mayBeGuest: true) }
+        case .undecided where run.remainingTime == .zero: fail(run.lockTimedOut())
+        case .undecided: if run.mayReadQuietly { readQuietly() } else { enter(mayBeGuest: true) }
         case .leftOut: enter(mayBeGuest: false)
         case .failed(let error): fail(error)
         }
@@ -97,7 +99,10 @@ final class PaxosOperation: @unchecked Sendable {
 
     private func entered() {
         // It tries again without a ballot. Otherwise each read's ballot would force the next reads to use one too.
-        if hasWaited, run.mayReadQuietly { readQuietly() } else { decide() }
+        guard hasWaited, run.mayReadQuietly else { return decide() }
+        run.takeGuests()
+        run.releaseReads()
+        readQuietly()
     }
 
     // MARK: Deciding

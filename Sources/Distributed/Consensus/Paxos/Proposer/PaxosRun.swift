@@ -156,8 +156,8 @@ final class PaxosRun: @unchecked Sendable {
 
     /// Whether it may be a host or a guest. A sole replica shares its syncs instead.
     var mayShare: Bool {
-        !isRead && request.repeatable == nil && !plan.isLocalOnly
-            && paxos.replica.shard.changes?.log(of: request.table) == nil
+        request.repeatable == nil && !plan.isLocalOnly
+            && (isRead || paxos.replica.shard.changes?.log(of: request.table) == nil)
     }
 
     /// Takes the waiting requests that need the same read and the same decision. Call it before a prepare, not after:
@@ -167,14 +167,26 @@ final class PaxosRun: @unchecked Sendable {
     /// 3. Evaluated on the rows of step 1, the condition would fail.
     func takeGuests() {
         let limit: Int = SharedRound.guestLimit - (shared?.guests.count ?? 0)
-        let guests: [RoundGuest] = paxos.locks.takeGuests(of: request.token, limit: limit) { (guest: RoundGuest) in
-            mayShare && guest.request.canShareRound(with: request)
+        let guests: [RoundGuest] = takeWaiting(limit: limit) { (guest: RoundGuest) in
+            mayShare && guest.isRead == isRead && guest.request.canShareRound(with: request)
+                && (!isRead || guest.request.read == request.read)
         }
         if guests.isEmpty { return }
-        for guest in guests { guest.isTaken = true }
         trace?.add("Sharing the round with \(guests.count) waiting requests")
         if shared == nil { shared = SharedRound() }
         shared?.add(guests)
+    }
+
+    /// Lets the waiting reads try without a ballot while this read keeps the node's writes away. One after another, they would
+    /// take a round trip each.
+    func releaseReads() {
+        for guest in takeWaiting(limit: .max, where: \.isRead) { guest.finish(.undecided) }
+    }
+
+    private func takeWaiting(limit: Int, where isTaken: (RoundGuest) -> Bool) -> [RoundGuest] {
+        let guests: [RoundGuest] = paxos.locks.takeGuests(of: request.token, limit: limit, where: isTaken)
+        for guest in guests { guest.isTaken = true }
+        return guests
     }
 
     /// Returns the client's error for a timeout while waiting for this node's other requests.

@@ -3,7 +3,7 @@ import Coordination
 import DataModel
 import Environment
 
-/// A conditional write that waits for its partition. The holder of the partition may decide it along with its own.
+/// A request that waits for its partition. The holder of the partition may decide it along with its own.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 final class RoundGuest: @unchecked Sendable {
@@ -18,6 +18,7 @@ final class RoundGuest: @unchecked Sendable {
     }
 
     let request: PaxosRequest
+    let isRead: Bool
     private let caller: any PaxosCaller
     private let loop: any Loop
     /// Nil once the guest has left the round.
@@ -28,10 +29,11 @@ final class RoundGuest: @unchecked Sendable {
 
     /// - Parameter completion: runs as a job of its own, and not inside the host's work.
     init(
-        _ request: PaxosRequest, _ caller: any PaxosCaller, on loop: any Loop,
+        _ run: PaxosRun, _ caller: any PaxosCaller,
         _ completion: @escaping @Sendable (End) -> Void
     ) {
-        (self.request, self.caller, self.loop, self.completion) = (request, caller, loop, completion)
+        (request, isRead, loop) = (run.request, run.isRead, run.paxos.loop)
+        (self.caller, self.completion) = (caller, completion)
     }
 
     fileprivate var hasLeft: Bool { completion == nil }
@@ -43,7 +45,7 @@ final class RoundGuest: @unchecked Sendable {
         return try caller.choose(pages, under: ballot, tie: own.tie)
     }
 
-    fileprivate func finish(_ end: End) {
+    func finish(_ end: End) {
         if let completion = completion.take() { loop.execute { completion(end) } }
     }
 }
@@ -118,6 +120,13 @@ final class SharedRound {
         default: return false
         }
         return decided.map(guestBallots.contains) ?? false
+    }
+
+    /// Answers reads with the page that their host has read without a ballot.
+    func succeed(with page: MergedPage) {
+        _ = value(after: [], [page], .none, byteLimit: 0)
+        recordDecision(.none)
+        succeed()
     }
 
     /// Answers the guests once the decided value is committed, or is certain to be.
