@@ -1,6 +1,8 @@
 import CQL
 import Cluster
 import Coordination
+import DataModel
+import Query
 import SimulatedHost
 import Testing
 

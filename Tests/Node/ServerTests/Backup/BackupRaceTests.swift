@@ -9,6 +9,7 @@ import Logging
 import NodeCore
 import NodeRuntime
 import Primitives
+import Query
 import SimulatedHost
 import Simulation
 import Synchronization

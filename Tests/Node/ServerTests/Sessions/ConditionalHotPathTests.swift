@@ -3,6 +3,7 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
+import Query
 import SimulatedHost
 import Simulation
 import Testing
@@ -107,8 +108,8 @@ import Testing
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             try await nodes.query("CREATE TABLE k.large (id int PRIMARY KEY, v int, b text)")
             try await nodes.query(
-                "INSERT INTO k.large (id, b) VALUES (0, '\(String(repeating: "x", count: 40_000))')", .all)
-            for id in 1...32 { try await nodes.query("INSERT INTO k.large (id) VALUES (\(id))", .all) }
+                "INSERT INTO k.large (id, b) VALUES (0, '\(String(repeating: "x", count: 40_000))')", at: 0, .all)
+            for id in 1...32 { try await nodes.query("INSERT INTO k.large (id) VALUES (\(id))", at: 0, .all) }
             let client = try await nodes.cluster.clients.start(on: nodes[0], version: .v4)
             let update = try await client.prepare("UPDATE k.large SET v = 1 WHERE id = ? IF EXISTS")
             let world = nodes.cluster.world

@@ -1,4 +1,5 @@
 import CQL
+import DataModel
 import Environment
 import Primitives
 import SimulatedHost
@@ -79,12 +80,13 @@ import Testing
                     "UPDATE k.\(table) USING TIMESTAMP ? SET g = ?, v = ?, padding = ? WHERE id = ?")
                 var generator = SeededGenerator(seed: 7)
                 let start = nodes[0].machine.host.time.wallMicroseconds
+                let groups: [BoundValue] = [.null, .unset] + (0..<4).map(Self.int)
                 let values: [[BoundValue]] = (0..<300).map { number in
                     let timestamp = start - 300 * Int64(generator.below(50)) - Int64(number)
                     return [
                         .bytes(withUnsafeBytes(of: timestamp.bigEndian) { [UInt8]($0) }),
-                        generator.pick([.null, .unset, Self.int(0), Self.int(1), Self.int(2), Self.int(3)]),
-                        generator.pick([.null, .unset, Self.int(number)]),
+                        groups[generator.below(groups.count)],
+                        [BoundValue.null, .unset, Self.int(number)][generator.below(3)],
                         .bytes([UInt8](repeating: 1, count: paddingByteCount)), Self.int(generator.below(30)),
                     ]
                 }
