@@ -87,20 +87,7 @@ final class ShardWriter: @unchecked Sendable {
             let step = ModificationExecution(plan: try plan.withStableKeys(bindings), bindings: bindings, times: times)
             bound(step)
             let keys: [[UInt8]] = try step.plan.restrictions.partitionKeys(plan.table, bindings)
-            // With an empty IN there would be no partition in which to evaluate the condition.
-            if keys.count != 1, plan.condition.isPresent {
-                throw CQLError.invalid(
-                    message: kind != nil
-                        ? "Batch with conditions cannot span multiple partitions "
-                            + "(you cannot use IN on the partition key)"
-                        : "IN on the partition key is not supported with conditional "
-                            + (plan.kind == .delete ? "deletions" : "updates"))
-            }
-            // A transaction has a lower limit of its own, and may not know its rows yet.
-            if keys.count > 1, !isConditional {
-                // Every partition gets every row, so both limits together would still let one statement run for hours.
-                try Restrictions.checkCombinations(keys.count, try step.clusteringKeys().count)
-            }
+            try checkPartitionCount(keys.count, of: step, isInBatch: kind != nil, isConditional: isConditional)
             for key in keys {
                 if statements.count == 1, keys.count == 1 {
                     workItems.append(PartitionWork(table: plan.table, key: key, steps: [step]))
@@ -114,6 +101,25 @@ final class ShardWriter: @unchecked Sendable {
                     workItems.append(PartitionWork(table: plan.table, key: key, steps: [step]))
                 }
             }
+        }
+    }
+
+    private func checkPartitionCount(
+        _ count: Int, of step: ModificationExecution, isInBatch: Bool, isConditional: Bool
+    ) throws {
+        // With an empty IN there would be no partition in which to evaluate the condition.
+        if count != 1, step.plan.condition.isPresent {
+            throw CQLError.invalid(
+                message: isInBatch
+                    ? "Batch with conditions cannot span multiple partitions "
+                        + "(you cannot use IN on the partition key)"
+                    : "IN on the partition key is not supported with conditional "
+                        + (step.plan.kind == .delete ? "deletions" : "updates"))
+        }
+        // A transaction has a lower limit of its own, and may not know its rows yet.
+        if count > 1, !isConditional {
+            // Every partition gets every row, so both limits together would still let one statement run for hours.
+            try Restrictions.checkCombinations(count, try step.clusteringKeys().count)
         }
     }
 
