@@ -269,9 +269,10 @@ package final class ReadCoordinator: @unchecked Sendable {
         var request: PageRequest = round.request
         request.isDigest = isDigest
         let target: NodeID = round.plan.set.node(at: position)
-        // This node gains only by evaluating a statement on another shard.
+        // This node gains only by evaluating a statement on another shard, or by not keeping all of an enlarged page.
         let isWorthReducing: Bool =
-            target != view.local || request.spreadingToken != nil && request.pushdown?.statement.isEmpty == false
+            target != view.local || request.isEnlarged
+            || request.spreadingToken != nil && request.pushdown?.statement.isEmpty == false
         if isDigest || !isWorthReducing { request.pushdown = nil }
         let kind: String = isDigest ? "digest" : "data"
         guard target != view.local else {

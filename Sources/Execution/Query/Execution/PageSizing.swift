@@ -1,3 +1,6 @@
+import Coordination
+import Storage
+
 /// Chooses the row limits of replica requests when a SELECT uses only the first rows of each partition, and enlarges the pages
 /// of one that returns little of what it reads.
 ///
@@ -72,5 +75,17 @@ struct PageSizing: Sendable {
 
     private mutating func shrink() {
         if let quota { rowLimit = quota + PageSizing.spareRowCount }
+    }
+}
+
+extension SelectRun {
+    /// Returns the unread remainder of a command, or nil if there is none.
+    func rest(of command: ReadCommand, after covered: ReadMark?) -> ReadCommand? {
+        guard var mark = covered else { return nil }
+        if canSkipRestOfPartition, mark.key.withUnsafeBytes({ held.hasKey($0) }) { mark.clustering = nil }
+        if case .one = command.partitions, mark.clustering == nil { return nil }
+        let rest: ReadCommand = command.after(mark)
+        if case .one = rest.partitions { return rest.slices.isEmpty ? nil : rest }
+        return rest.partitions.start < rest.partitions.end ? rest : nil
     }
 }

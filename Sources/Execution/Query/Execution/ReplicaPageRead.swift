@@ -424,7 +424,7 @@ final class ReplicaPageRead: @unchecked Sendable {
             while true {
                 let page: MergedPage = sized.merged
                 byteCount += page.storedByteCount / max(1, page.pages.count)
-                let earlierRowCount: Int = run.rowCount
+                let (earlierRowCount, earlierByteCount): (Int, Int) = (run.rowCount, run.resultByteCount)
                 let reportedCount: Int = run.tombstoneCount + page.reportedTombstoneCount
                 run.tombstones.add(omitted: page.omittedTombstoneCount, counted: page.reportedTombstoneCount)
                 let endsInside: Bool = page.covered?.clustering != nil || part.endsInside
@@ -440,7 +440,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 if aggregation == nil {
                     read.noteProgress(through: page.covered?.token ?? command.partitions.end.token)
                 }
-                guard let rest = rest(of: command, after: page.covered) else {
+                guard let rest = run.rest(of: command, after: page.covered) else {
                     if !part.endsInside { try run.leavePartition() }
                     partSizes.add(byteCount: byteCount, wasCut: sized.sizing.isContinued)
                     return .needsMore
@@ -450,7 +450,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 run.inputByteCount -= 2 * page.byteCount
                 var sizing: PageSizing = sized.sizing
                 sizing.record(rowCount: run.rowCount - earlierRowCount, skipsRest: run.canSkipRestOfPartition)
-                sized = try await nextPage(part, command, sizing, after: page)
+                sized = try await nextPage(part, command, sizing, after: page, run.resultByteCount - earlierByteCount)
             }
         } catch is PlacementMoved {
             return .needsReplanning([command])
@@ -459,9 +459,10 @@ final class ReplicaPageRead: @unchecked Sendable {
         }
     }
 
-    private func nextPage(_ part: PlacedRead, _ command: ReadCommand, _ last: PageSizing, after page: MergedPage)
-        async throws -> SizedPage
-    {
+    /// - Parameter usedByteCount: what the last page has added to the result.
+    private func nextPage(
+        _ part: PlacedRead, _ command: ReadCommand, _ last: PageSizing, after page: MergedPage, _ usedByteCount: Int
+    ) async throws -> SizedPage {
         if run === read.run, run.limits.pageByteCount < .max { read.endSlowPage() }
         let (width, tombstoneCount): (Int, Int) = (aggregation?.width ?? 1, run.tombstones.pageCount)
         let byteLimit: Int = ReadWindow.byteLimit(of: width)
@@ -469,8 +470,10 @@ final class ReplicaPageRead: @unchecked Sendable {
         let isFull: Bool = page.storedByteCount >= byteLimit || run.rowCountToFetch == SelectRun.maximumInnerPageSize
         if isFull, !level.isSerial, run.permit?.hasLowPriority != true {
             let memory: Int = proxy.coordination.replica.store.reads.coordinators.limit
+            // The local replica returns an ordinary page whole, so its size does not show what would be left of a larger one.
+            let isWhole: Bool = last.growth == 1 && part.plan.localPosition >= 0 && !part.plan.canReadLocally(at: level)
             sizing.grow(
-                sentByteCount: page.byteCount, byteLimit: byteLimit,
+                sentByteCount: isWhole ? min(page.byteCount, usedByteCount) : page.byteCount, byteLimit: byteLimit,
                 upTo: ReadWindow.growthLimit(of: width, memoryByteCount: memory))
         }
         // The next rows may all be returned, so the whole page counts until it has arrived.
@@ -485,15 +488,5 @@ final class ReplicaPageRead: @unchecked Sendable {
         }
         sizing.endGrowth(hasFailed: hasFailed)
         return try await self.page(part, command, sizing, byteLimit, tombstoneCount: tombstoneCount)
-    }
-
-    /// Returns the unread remainder of a command, or nil if there is none.
-    private func rest(of command: ReadCommand, after covered: ReadMark?) -> ReadCommand? {
-        guard var mark = covered else { return nil }
-        if run.canSkipRestOfPartition, mark.key.withUnsafeBytes({ run.held.hasKey($0) }) { mark.clustering = nil }
-        if case .one = command.partitions, mark.clustering == nil { return nil }
-        let rest: ReadCommand = command.after(mark)
-        if case .one = rest.partitions { return rest.slices.isEmpty ? nil : rest }
-        return rest.partitions.start < rest.partitions.end ? rest : nil
     }
 }
