@@ -48,6 +48,7 @@ extension HotPath {
         // This trial finds the values that the general path must report or convert.
         guard conditionalCount < HotPath.conditionalLimit, statement.store.readReservation == 0,
             !statement.store.hasLargeRows, store.reads.coordinators.hasSmallSlot(), statement.pages.isWorthTrying(),
+            !statement.hasReadLargeRow || store.reads.coordinators.hasCapacity,
             !statement.store.writeStages.contains(.feed), !dataClock.needsSlowPath,
             let times = try times(statement, token, request.parameters.timestamp),
             try encodeMutation(statement, token, times)
@@ -71,7 +72,7 @@ extension HotPath {
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
-    /// The values need a conversion, or the table has gained a change feed since the request began.
+    /// The values need a conversion, the statement has read its first large row, or the table has gained a change feed.
     private struct NeedsGeneralPath: Error {}
 
     private let statement: FastStatement
@@ -100,7 +101,7 @@ private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
 
     func choose(_ pages: [MergedPage], under ballot: Ballot, tie: UInt64) throws -> [UInt8] {
         guard hotPath.replica.changes?.log(of: statement.store.id) == nil else { throw NeedsGeneralPath() }
-        count(pages)
+        try count(pages)
         return try body.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
             var own: FastRequest = request
             own.body = bytes
@@ -126,11 +127,14 @@ private final class ConditionalWrite: PaxosCaller, @unchecked Sendable {
     }
 
     /// Counts a large row as the general path does. Starting again there would waste a round for each request to a hot row.
-    private func count(_ pages: [MergedPage]) {
+    ///
+    /// Only a statement's first such request does, so that admission learns its size and queues it when memory is short.
+    private func count(_ pages: [MergedPage]) throws {
         let byteCount: Int = pages.reduce(0) { $0 + $1.byteCount }
         guard byteCount > ReadMemory.smallReadByteCount / 2 else { return statement.pages.recordHit() }
         guard permit == nil, case let reads = hotPath.store.reads else { return }
         statement.pages.recordMiss()
+        guard exchange(&statement.hasReadLargeRow, with: true) else { throw NeedsGeneralPath() }
         permit = ReadPermit(reads, reads.coordinators, shares: ServiceLevel.fullShares)
         permit?.use(TransactionBudget.copyCount * byteCount)
     }

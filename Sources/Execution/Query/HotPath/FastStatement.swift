@@ -54,6 +54,8 @@ public final class FastStatement {
     /// Whether the write has no USING TIMESTAMP or TTL, and no values that may need sorting.
     let isPlainWrite: Bool
     let listPathSource: TimeUUIDSource
+    /// Whether a condition has read a row that is too large to go uncounted.
+    var hasReadLargeRow: Bool = false
 
     // For reads.
     let read: FastRead?
