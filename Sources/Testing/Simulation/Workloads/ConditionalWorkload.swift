@@ -142,7 +142,10 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
         case .compareAndSet(let expected, let new):
             return ("UPDATE sim.\(table) SET v = ? WHERE k = ? IF v = ?", [new, key, expected])
         case .deleteIfExists: return ("DELETE FROM sim.\(table) WHERE k = ? IF EXISTS", [key])
-        case .read: return ("SELECT v FROM sim.\(table) WHERE k = ?", [key])
+        case .read:
+            // Reads that differ share a ballot, and reads that are equal share its rows too.
+            let limit: String = burstLength > 1 ? " LIMIT \(1 + nextValue % 3)" : ""
+            return ("SELECT v FROM sim.\(table) WHERE k = ?\(limit)", [key])
         }
     }
 

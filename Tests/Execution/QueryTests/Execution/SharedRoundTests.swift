@@ -118,6 +118,28 @@ import Testing
         }
     }
 
+    /// The writer does not pause, and its node's queue does not keep it away from the readers.
+    @Test(arguments: 1...4 as ClosedRange<UInt64>) func serialReadsOfOtherRowsShareBallots(seed: UInt64) throws {
+        let cluster = try cluster(seed: seed)
+        for row in 0..<24 { try cluster.run("INSERT INTO w (k, c, v, s) VALUES (0, \(row), \(row), 0)", .all) }
+        try setRoundTrip(80, in: cluster)
+        let (node, time) = (try #require(cluster.nodes[1]), cluster.machines[0].host.time)
+        let answers = try load(cluster, through: Array(repeating: 0, count: 24), seconds: 6, level: .serial) {
+            var (number, end) = (0, time.monotonicNanoseconds + 5_000_000_000)
+            while time.monotonicNanoseconds < end {
+                number += 1
+                _ = try await Self.send("UPDATE w SET s = \(number) WHERE k = 0 IF s = \(number - 1)", to: node).get()
+            }
+        } _: { client, _ in
+            "SELECT v, s FROM w WHERE k = 0 AND c = \(client)"
+        }
+        #expect(answers.allSatisfy { $0.text?.hasPrefix("\($0.client) ") == true && $0.milliseconds < 15 * 80 })
+        for own in Dictionary(grouping: answers, by: \.client).values {
+            let values = own.map { $0.text?.split(separator: " ").last.flatMap { Int($0) } ?? 0 }
+            #expect(values == values.sorted() && values.last ?? 0 >= 5)
+        }
+    }
+
     @Test func aConditionThatFailsTakesOneRoundTrip() throws {
         let cluster = try cluster()
         try setRoundTrip(80, in: cluster)

@@ -46,12 +46,14 @@ final class PaxosOperation: @unchecked Sendable {
     }
 
     private func succeed(_ ballot: Ballot) {
+        run.readers.take()?.fail()
         run.leave()
         caller.decided(under: ballot)
     }
 
     private func fail(_ error: any Error) {
         _ = run.shared.take()?.fail(run)
+        run.readers.take()?.fail()
         run.leave()
         paxos.recordFailure(error, of: run)
         caller.failed(error)
@@ -60,7 +62,9 @@ final class PaxosOperation: @unchecked Sendable {
     /// A read without a ballot takes one round trip, writes nothing, and disturbs no other request.
     private func readQuietly() {
         do {
-            paxos.prepareRound(.none, run.request.read, try paxos.participants(run), run) { [self] in readQuietly($0) }
+            let targets: UInt64 = try paxos.participants(run)
+            run.readers?.prepare(.none, to: targets, run)
+            paxos.prepareRound(.none, run.request.read, targets, run) { [self] in readQuietly($0) }
         } catch { fail(error) }
     }
 
@@ -71,6 +75,7 @@ final class PaxosOperation: @unchecked Sendable {
         let page: MergedPage = MergedPage(pages: [agreed], covered: agreed.covered)
         do { _ = try caller.choose([page], under: .none, tie: 0) } catch { return fail(error) }
         run.shared?.succeed(with: page)
+        run.readers.take()?.succeed(after: round, within: run.remainingTime)
         succeed(.none)
     }
 
@@ -101,7 +106,6 @@ final class PaxosOperation: @unchecked Sendable {
         // It tries again without a ballot. Otherwise each read's ballot would force the next reads to use one too.
         guard hasWaited, run.mayReadQuietly else { return decide() }
         run.takeGuests()
-        run.releaseReads()
         readQuietly()
     }
 
@@ -130,6 +134,9 @@ final class PaxosOperation: @unchecked Sendable {
             guard case .decided(let ballot) = outcome else { preconditionFailure("a decision ends with its ballot") }
             run.shared?.recordDecision(ballot)
             run.shared?.succeed()
+            if let promises = run.proposer.promises, promises.ballot == ballot {
+                run.readers.take()?.succeed(after: promises, within: run.remainingTime)
+            }
             succeed(ballot)
         case .failure(let error):
             guard run.shared.take()?.fail(run) == true, error is CoordinationFailure else { return fail(error) }

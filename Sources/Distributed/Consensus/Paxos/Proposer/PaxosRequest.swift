@@ -73,6 +73,11 @@ package struct PaxosRequest {
             && read.command == other.read.command
     }
 
+    /// Whether two reads need the same promises.
+    func canShareBallot(with other: PaxosRequest) -> Bool {
+        table == other.table && key == other.key && serial == other.serial && datacenter == other.datacenter
+    }
+
     /// Returns the quorum rule for promises and acceptances.
     func serialRule(_ plan: ReplicaPlan, local: NodeID) -> ConsistencyRequirement {
         guard let datacenter else { return plan.writeRule(serial) }

@@ -80,9 +80,10 @@ extension PaxosRun {
         let limit: Duration = remainingTime
         guard limit > .zero else { throw failure }
         try paxos.followPlacement(self)
+        let (ballot, targets): (Ballot, UInt64) = (paxos.nextBallot(self), try paxos.participants(self))
+        readers?.prepare(ballot, to: targets, self)
         let collector: PrepareCollector = paxos.sendPrepare(
-            paxos.nextBallot(self), request.limited(request.read), to: try paxos.participants(self), within: limit, self
-        )
+            ballot, request.limited(request.read), to: targets, within: limit, self)
         preparing = collector
         return collector.notify(within: limit) { [self] in advance { prepared() } } ? nil : prepared()
     }
@@ -128,6 +129,7 @@ extension PaxosRun {
             paxos.release(round.ballot, self)
             throw attempts.isEmpty ? error : failure
         }
+        readers?.noteProposal()
         if let shared {
             mutation = shared.value(
                 after: mutation, pages, round.ballot, byteLimit: paxos.replica.shard.admission.byteLimit)

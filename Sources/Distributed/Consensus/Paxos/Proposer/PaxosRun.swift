@@ -26,6 +26,8 @@ final class PaxosRun: @unchecked Sendable {
     private var isExtendedForGuests: Bool = false
     /// The waiting requests that are decided along with this one.
     var shared: SharedRound?
+    /// The waiting reads of other rows that use the ballots of this read.
+    var readers: SharedBallot?
     var contentionCount = 0
     /// Whether the request spent half its time in local queues, or yielded to an older one at a replica. Only then does
     /// a retry inherit its age: a request that fails despite having priority must not keep that priority.
@@ -171,16 +173,24 @@ final class PaxosRun: @unchecked Sendable {
             mayShare && guest.isRead == isRead && guest.request.canShareRound(with: request)
                 && (!isRead || guest.request.read == request.read)
         }
+        if isRead, mayShare { takeReaders() }
         if guests.isEmpty { return }
         trace?.add("Sharing the round with \(guests.count) waiting requests")
         if shared == nil { shared = SharedRound() }
         shared?.add(guests)
     }
 
-    /// Lets the waiting reads try without a ballot while this read keeps the node's writes away. One after another, they would
-    /// take a round trip each.
-    func releaseReads() {
-        for guest in takeWaiting(limit: .max, where: \.isRead) { guest.finish(.undecided) }
+    private func takeReaders() {
+        let guests: [RoundGuest] = takeWaiting(limit: SharedRound.guestLimit - (readers?.count ?? 0)) {
+            (guest: RoundGuest) in
+            // A guest has no timer of its own.
+            guest.isRead && guest.request.canShareBallot(with: request)
+                && (guest.request.timeouts == request.timeouts || guest.deadlineNanoseconds >= deadlineNanoseconds)
+        }
+        if guests.isEmpty { return }
+        trace?.add("Sharing the ballot with \(guests.count) waiting reads")
+        if readers == nil { readers = SharedBallot() }
+        readers?.add(guests)
     }
 
     private func takeWaiting(limit: Int, where isTaken: (RoundGuest) -> Bool) -> [RoundGuest] {

@@ -19,6 +19,7 @@ final class RoundGuest: @unchecked Sendable {
 
     let request: PaxosRequest
     let isRead: Bool
+    let deadlineNanoseconds: UInt64
     private let caller: any PaxosCaller
     private let loop: any Loop
     /// Nil once the guest has left the round.
@@ -33,13 +34,13 @@ final class RoundGuest: @unchecked Sendable {
         _ completion: @escaping @Sendable (End) -> Void
     ) {
         (request, isRead, loop) = (run.request, run.isRead, run.paxos.loop)
-        (self.caller, self.completion) = (caller, completion)
+        (deadlineNanoseconds, self.caller, self.completion) = (run.deadlineNanoseconds, caller, completion)
     }
 
     fileprivate var hasLeft: Bool { completion == nil }
 
     /// Returns the request's mutation, which is empty if it writes nothing.
-    fileprivate func evaluate(_ pages: [MergedPage], _ ballot: Ballot, position: Int) throws -> [UInt8] {
+    func evaluate(_ pages: [MergedPage], _ ballot: Ballot, position: Int) throws -> [UInt8] {
         // The tie makes the paths of list elements unique.
         let own: Ballot = Ballot(microseconds: ballot.microseconds, tie: ballot.tie &+ UInt64(position))
         return try caller.choose(pages, under: ballot, tie: own.tie)

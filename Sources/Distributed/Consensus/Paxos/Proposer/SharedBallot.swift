@@ -1,0 +1,71 @@
+import Coordination
+import Environment
+import Primitives
+import Storage
+
+/// The serial reads of other rows that use the ballots of a partition's holder, which is a read too.
+///
+///     host's prepare ─┬─▶ host's promises ─▶ empty value ─▶ decided ─┬─▶ answer, if both quorums
+///     guest's prepare ┴─▶ guest's promises ──────────────────────────┘   have the same last decision
+///
+/// To a replica, a guest is a further page of the host's read. With ballots of their own, the reads would take turns.
+///
+/// Confined to its loop.
+final class SharedBallot {
+    private var guests: [RoundGuest] = []
+    /// The responses to each guest's last prepare, and whether they were complete when the host proposed.
+    private var reads: [(responses: PrepareCollector, isEarly: Bool)] = []
+
+    var count: Int { guests.count }
+
+    func add(_ taken: [RoundGuest]) { guests += taken }
+
+    /// Sends the guests' reads with the ballot that the host is about to send, or without one.
+    func prepare(_ ballot: Ballot, to targets: UInt64, _ host: PaxosRun) {
+        reads = guests.map { (guest: RoundGuest) in
+            (host.paxos.sendPrepare(ballot, guest.request.read, to: targets, within: host.remainingTime, host), false)
+        }
+    }
+
+    func noteProposal() {
+        for index in reads.indices { reads[index].isEarly = reads[index].responses.isEnded }
+    }
+
+    /// Answers the guests after the host has succeeded with these promises.
+    func succeed(after promises: PrepareRound, within limit: Duration) {
+        invariant(reads.count == guests.count, "every guest has been read with the host's last prepare")
+        for (guest, read) in zip(guests, reads) {
+            let answer: () -> Void = {
+                guest.finish(SharedBallot.end(of: guest, read.responses.round, isEarly: read.isEarly, after: promises))
+            }
+            if !read.responses.notify(within: limit, answer) { answer() }
+        }
+    }
+
+    func fail() {
+        for guest in guests { guest.finish(.undecided) }
+    }
+
+    /// A guest's quorum must report the host's last decision:
+    ///
+    /// 1. A decision's commit has reached one replica, which is in the host's quorum and not in the guest's.
+    /// 2. The host returns its rows, and the guest would return older ones.
+    ///
+    /// Pages that may have been read after the host's proposal must also be equal:
+    ///
+    /// 1. One replica reads at once, and another waits for its disk.
+    /// 2. The host's empty value is chosen, and then two writes. The second replica misses the first of them.
+    /// 3. The merged rows would have the second write without the first.
+    private static func end(of guest: RoundGuest, _ round: PrepareRound, isEarly: Bool, after promises: PrepareRound)
+        -> RoundGuest.End
+    {
+        guard round.isPromised, round.ballot == promises.ballot else { return .undecided }
+        let page: MergedPage = round.mergedPage(isReversed: guest.request.read.command.isReversed)
+        let isValid: Bool =
+            round.ballot.isNone
+            ? round.unanimousPage != nil
+            : round.latestCommit?.origin == promises.latestCommit?.origin && (isEarly || page.pages.count == 1)
+        guard isValid else { return .undecided }
+        return (try? guest.evaluate([page], round.ballot, position: 0)) == nil ? .leftOut : .decided(round.ballot)
+    }
+}
