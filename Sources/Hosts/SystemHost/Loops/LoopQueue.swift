@@ -14,6 +14,8 @@ final class LoopQueue: @unchecked Sendable {
         case closure(@Sendable () -> Void)
         case task(UnownedJob, LoopExecutor)
         case done
+
+        var isTask: Bool { if case .task = self { true } else { false } }
     }
 
     private struct Inbox {
@@ -23,6 +25,9 @@ final class LoopQueue: @unchecked Sendable {
     }
 
     private static let shortestSliceNanoseconds: UInt64 = 25_000
+    /// How long the closures of a first time slice may run. They mostly finish requests, such as by flushing a link, and
+    /// polling between them costs three system calls.
+    private static let burstNanoseconds: UInt64 = 250_000
     /// How long after the last read from any connection the loop expects more input.
     private static let clientActivityNanoseconds: UInt64 = 100_000_000
 
@@ -64,10 +69,12 @@ final class LoopQueue: @unchecked Sendable {
         let socketNanoseconds: UInt64 = hasRecentInput ? jobStart &- (previousEnd ?? jobStart) : .max
         let end: UInt64 = jobStart &+ min(max(socketNanoseconds, bounds.lowerBound), bounds.upperBound)
         let hardDeadline: UInt64 = jobStart &+ bounds.upperBound
+        let closureEnd: UInt64 =
+            previousEnd == nil ? min(max(end, jobStart &+ LoopQueue.burstNanoseconds), hardDeadline) : end
         while hasMore() {
             // Jobs that arrived together, such as those for the requests of one read, run together unless that takes
             // too long.
-            if jobStart >= (next == 0 ? end : hardDeadline) {
+            if jobStart >= (next > 0 ? hardDeadline : dequeued.contains(where: \.isTask) ? end : closureEnd) {
                 return wakeup.runAfterPoll { [jobStart] in self.runTimeSlice(after: jobStart) }
             }
             var job = Job.done
