@@ -98,7 +98,7 @@ package struct PageRequest: Sendable, Hashable {
     var isLong: Bool { further.count >= 32 || isEnlarged }
 
     /// Whether it covers more than an ordinary page, because a `Pushdown` is expected to leave little of it.
-    var isEnlarged: Bool { byteLimit > PageRequest.defaultByteLimit && further.isEmpty }
+    package var isEnlarged: Bool { byteLimit > PageRequest.defaultByteLimit && further.isEmpty }
 
     func clipsRanges(in table: TableStore) -> Bool { clipsRanges && table.mayClipRanges }
 

@@ -70,6 +70,9 @@ struct PageSizing: Sendable {
         growth = max(1, min(4 * growth, limit, growth * byteLimit / max(1, sentByteCount)))
     }
 
+    /// Enlarges the first page, because earlier parts were large and returned little.
+    mutating func begin(withGrowth factor: Int) { if quota == nil { growth = factor } }
+
     /// Returns to ordinary pages: for good after a larger one has failed, and otherwise for the next page.
     mutating func endGrowth(hasFailed: Bool) { (growth, mayGrow) = (1, mayGrow && !hasFailed) }
 

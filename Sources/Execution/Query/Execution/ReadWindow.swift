@@ -10,14 +10,23 @@ struct ReadWindow {
         private var largest: Int?
         private var secondLargest: Int?
         private var cutCount: Int = 0
+        /// The most that an enlarged page would have sent of a part.
+        private(set) var sentByteCount: Int = 0
 
         var usualByteCount: Int { secondLargest ?? largest ?? 0 }
 
         /// - Parameter wasCut: whether the part took more than one page.
-        mutating func add(byteCount: Int, wasCut: Bool) {
+        mutating func add(byteCount: Int, sentByteCount: Int, wasCut: Bool) {
+            self.sentByteCount = max(self.sentByteCount, sentByteCount)
             secondLargest = largest.map { max(secondLargest ?? 0, min($0, byteCount)) }
             largest = max(largest ?? 0, byteCount)
             if wasCut { cutCount += 1 }
+        }
+
+        /// By which factor the first pages of similar parts should grow to hold them whole.
+        var growth: Int {
+            let pageByteCount: Int = ReadWindow.byteLimit(of: 1)
+            return sentByteCount < pageByteCount ? 1 + usualByteCount / 2 * 3 / (pageByteCount + 1) : 1
         }
 
         /// Whether the rest of a window should be requested again in a narrower one, whose pages are larger.
@@ -33,6 +42,8 @@ struct ReadWindow {
     static var maximumLookupCount: Int { internalLimit(1_024, small: 9) }
     /// The total size limit for the pages of all parts in flight.
     private static let byteLimit = 4 << 20
+    /// A narrower window has no larger pages.
+    private static let narrowestCount: Int = 4
     /// The smallest step of a read, within which it is isolated from writes (docs/concepts/guarantees.md).
     private static let minimumByteLimit = 128 << 10
 
@@ -75,7 +86,7 @@ struct ReadWindow {
     mutating func record(_ sizes: PartSizes) {
         let usual: Int = sizes.usualByteCount
         let count: Int = usual < ReadWindow.minimumByteLimit ? .max : ReadWindow.byteLimit / (usual / 2 * 3)
-        fittingCount = max(1, min(count, ReadWindow.maximumCount))
+        fittingCount = min(max(ReadWindow.narrowestCount, count), ReadWindow.maximumCount)
     }
 
     /// Returns by which factor the pages of `count` concurrent parts may grow, with this much memory for all reads.
@@ -83,8 +94,14 @@ struct ReadWindow {
         min(internalLimit(16, small: 3), min(16 << 20, memoryByteCount / 8) / (count * byteLimit(of: count)))
     }
 
+    /// Returns by which factor pages may grow, if the last one took `elapsed` at this growth. A request that outlasts the
+    /// statement would lose the rows that have been read.
+    static func growthLimit(after elapsed: UInt64, at growth: Int, within remaining: Duration) -> Int {
+        Int(min(1_000, Double(growth) * Double(remaining.clampedNanoseconds) / 3 / Double(max(1, elapsed))))
+    }
+
     /// Returns the size limit of a page with some of the `count` parts that are in flight.
     static func byteLimit(for partCount: Int = 1, of count: Int) -> Int {
-        max(minimumByteLimit, byteLimit / max(4, count) * partCount)
+        max(minimumByteLimit, byteLimit / max(narrowestCount, count) * partCount)
     }
 }

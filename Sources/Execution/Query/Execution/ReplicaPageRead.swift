@@ -27,6 +27,10 @@ final class ReplicaPageRead: @unchecked Sendable {
     /// The number of parts that are being read at once.
     private var concurrentCount: Int = 1
     private var partSizes: ReadWindow.PartSizes = ReadWindow.PartSizes()
+    /// By which factor the first pages of the window's parts are enlarged.
+    private var firstGrowth: Int = 1
+    /// When the last pages were requested.
+    private var requestedNanoseconds: UInt64 = 0
     private var readAhead: ReadAhead = ReadAhead()
     /// Whether a window may have more parts than requests. False once a shared request has not returned all its parts.
     private var hasWideWindows: Bool
@@ -52,18 +56,8 @@ final class ReplicaPageRead: @unchecked Sendable {
         (statement, serial, hasWideWindows) = (whole.statement, nil, false)
         (self.run, self.aggregation) = (run, aggregation)
         (rowByteCount, concurrentCount) = (whole.rowByteCount, whole.concurrentCount)
+        requestedNanoseconds = whole.requestedNanoseconds
         run.tombstones.leaveChecksToReplicas()
-    }
-
-    /// The outcome of reading a part.
-    private enum Progress {
-        case needsMore
-        /// No more rows are needed.
-        case satisfied
-        /// The placement has changed or a joined read has failed. The commands remain to be read.
-        case needsReplanning([ReadCommand])
-        /// Only this many parts were read, because the window was too wide for their size.
-        case stopped(count: Int)
     }
 
     /// Reads parts until none remain or the page is full.
@@ -100,6 +94,8 @@ final class ReplicaPageRead: @unchecked Sendable {
                 count = max(count, RowLookups.countInWindow(of: wanted, in: table, rowLimit: rowLimit))
             }
             if parts.count > 1 { trace?.add("Reading \(count) of \(parts.count) ranges or partitions at once") }
+            if next > 0 { endSlowPage() }
+            firstGrowth = next > 0 ? min(partSizes.growth, growthLimit(of: count, at: firstGrowth)) : 1
             switch try await consume(parts[next..<(next + count)]) {
             case .needsMore: next += count
             case .stopped(let readCount): (next, count, hasWideWindows) = (next + readCount, readCount, false)
@@ -144,6 +140,7 @@ final class ReplicaPageRead: @unchecked Sendable {
     private func consume(_ parts: ArraySlice<PlacedRead>) async throws -> Progress {
         let byteLimit: Int = ReadWindow.byteLimit(of: parts.count)
         (run.inputByteCount, concurrentCount, partSizes) = (0, parts.count, ReadWindow.PartSizes())
+        requestedNanoseconds = proxy.host.time.monotonicNanoseconds
         run.beginCommand()
         let tombstoneCount: Int = run.tombstones.pageCount
         if parts.count == 1, let only = parts.first {
@@ -264,18 +261,12 @@ final class ReplicaPageRead: @unchecked Sendable {
         }
     }
 
-    /// A page holds at least one row regardless of its byte limit, so concurrent large rows can overflow a send queue.
-    private static func mayBeCongestion(_ error: CQLError) -> Bool {
-        switch error {
-        case .readFailure, .readTimeout: !TombstoneReport.isCause(of: error)
-        default: false
-        }
-    }
-
     private func firstPage(_ part: PlacedRead, _ byteLimit: Int, tombstoneCount: Int) async throws -> SizedPage {
         var isRange = true
         if case .one = part.command.partitions { isRange = false }
-        let sizing = PageSizing(run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: isRange)
+        var sizing = PageSizing(run.plan, perPartitionLimit: run.limits.perPartitionLimit, isRange: isRange)
+        if !isRange, byteLimit == PageRequest.defaultByteLimit { sizing.begin(withGrowth: firstGrowth) }
+        if sizing.growth > 1 { return try await enlargedPage(part, part.command, sizing, byteLimit, tombstoneCount) }
         return try await page(part, part.command, sizing, byteLimit, tombstoneCount: tombstoneCount)
     }
 
@@ -420,7 +411,7 @@ final class ReplicaPageRead: @unchecked Sendable {
         if try await read.consumeAgreedRows(before: command) { return .satisfied }
         run.beginCommand()
         do {
-            var (sized, byteCount): (SizedPage, Int) = (try await first(), 0)
+            var (sized, byteCount, sentTotal): (SizedPage, Int, Int) = (try await first(), 0, 0)
             while true {
                 let page: MergedPage = sized.merged
                 byteCount += page.storedByteCount / max(1, page.pages.count)
@@ -437,12 +428,15 @@ final class ReplicaPageRead: @unchecked Sendable {
                 run.tombstones.report(atLeast: reportedCount)
                 if isSatisfied { return .satisfied }
                 readAhead.record(page, returnedCount: run.rowCount - earlierRowCount)
+                let sent: Int = sized.reducedByteCount(
+                    from: part.plan, level, used: run.resultByteCount - earlierByteCount)
+                sentTotal += sent
                 if aggregation == nil {
                     read.noteProgress(through: page.covered?.token ?? command.partitions.end.token)
                 }
                 guard let rest = run.rest(of: command, after: page.covered) else {
                     if !part.endsInside { try run.leavePartition() }
-                    partSizes.add(byteCount: byteCount, wasCut: sized.sizing.isContinued)
+                    partSizes.add(byteCount: byteCount, sentByteCount: sentTotal, wasCut: sized.sizing.isContinued)
                     return .needsMore
                 }
                 if run.isPageFull { return .satisfied }
@@ -450,7 +444,7 @@ final class ReplicaPageRead: @unchecked Sendable {
                 run.inputByteCount -= 2 * page.byteCount
                 var sizing: PageSizing = sized.sizing
                 sizing.record(rowCount: run.rowCount - earlierRowCount, skipsRest: run.canSkipRestOfPartition)
-                sized = try await nextPage(part, command, sizing, after: page, run.resultByteCount - earlierByteCount)
+                sized = try await nextPage(part, command, sizing, after: page, sent)
             }
         } catch is PlacementMoved {
             return .needsReplanning([command])
@@ -459,23 +453,35 @@ final class ReplicaPageRead: @unchecked Sendable {
         }
     }
 
-    /// - Parameter usedByteCount: what the last page has added to the result.
     private func nextPage(
-        _ part: PlacedRead, _ command: ReadCommand, _ last: PageSizing, after page: MergedPage, _ usedByteCount: Int
+        _ part: PlacedRead, _ command: ReadCommand, _ last: PageSizing, after page: MergedPage, _ sentByteCount: Int
     ) async throws -> SizedPage {
-        if run === read.run, run.limits.pageByteCount < .max { read.endSlowPage() }
-        let (width, tombstoneCount): (Int, Int) = (aggregation?.width ?? 1, run.tombstones.pageCount)
-        let byteLimit: Int = ReadWindow.byteLimit(of: width)
+        endSlowPage()
+        let byteLimit: Int = ReadWindow.byteLimit(of: aggregation?.width ?? 1)
         var sizing: PageSizing = last
-        let isFull: Bool = page.storedByteCount >= byteLimit || run.rowCountToFetch == SelectRun.maximumInnerPageSize
-        if isFull, !level.isSerial, run.permit?.hasLowPriority != true {
-            let memory: Int = proxy.coordination.replica.store.reads.coordinators.limit
-            // The local replica returns an ordinary page whole, so its size does not show what would be left of a larger one.
-            let isWhole: Bool = last.growth == 1 && part.plan.localPosition >= 0 && !part.plan.canReadLocally(at: level)
-            sizing.grow(
-                sentByteCount: isWhole ? min(page.byteCount, usedByteCount) : page.byteCount, byteLimit: byteLimit,
-                upTo: ReadWindow.growthLimit(of: width, memoryByteCount: memory))
+        if page.storedByteCount >= byteLimit || run.rowCountToFetch == SelectRun.maximumInnerPageSize {
+            let limit: Int = growthLimit(of: aggregation?.width ?? 1, at: last.growth)
+            sizing.grow(sentByteCount: sentByteCount, byteLimit: byteLimit, upTo: limit)
         }
+        requestedNanoseconds = proxy.host.time.monotonicNanoseconds
+        return try await enlargedPage(part, command, sizing, byteLimit, run.tombstones.pageCount)
+    }
+
+    private func endSlowPage() { if run === read.run, run.limits.pageByteCount < .max { read.endSlowPage() } }
+
+    private func growthLimit(of width: Int, at growth: Int) -> Int {
+        guard !level.isSerial, run.permit?.hasLowPriority != true, case let time = proxy.host.time else { return 1 }
+        let memory: Int = proxy.coordination.replica.store.reads.coordinators.limit
+        let timely: Int = ReadWindow.growthLimit(
+            after: time.monotonicNanoseconds - requestedNanoseconds, at: growth, within: read.deadline.remaining(time))
+        return max(1, min(timely, ReadWindow.growthLimit(of: width, memoryByteCount: memory)))
+    }
+
+    /// Reads a page at its growth if that is possible, and otherwise an ordinary one.
+    private func enlargedPage(
+        _ part: PlacedRead, _ command: ReadCommand, _ wanted: PageSizing, _ byteLimit: Int, _ tombstoneCount: Int
+    ) async throws -> SizedPage {
+        var sizing: PageSizing = wanted
         // The next rows may all be returned, so the whole page counts until it has arrived.
         var hasFailed: Bool = false
         if case let enlarged = sizing.growth * byteLimit, enlarged > byteLimit, run.permit?.claim(enlarged) != false {

@@ -25,6 +25,8 @@ final class PageReducer: PageReduction {
     private let output: ReducedFragments
     private var summary = PageSummary()
     private var missingMatchCount: Int
+    /// The page ends once the kept rows have this size. The rows of an enlarged one may suddenly all match.
+    private let keptByteLimit: Int
     /// Further matches of a partition are counted like rows that fail a filter.
     private let partitionMatchLimit: Int
     /// The number of matches that are kept before a fold. A fold for a small group would be larger than its rows.
@@ -57,6 +59,7 @@ final class PageReducer: PageReduction {
         self.group = statement.aggregates && run.group?.isMergeable == true ? run.group : nil
         self.output = ReducedFragments(table: request.table)
         self.missingMatchCount = statement.matchLimit
+        self.keptByteLimit = request.isEnlarged && group == nil ? PageRequest.defaultByteLimit : .max
         self.partitionMatchLimit = statement.partitionMatchLimit
         self.keptLimit = run.plan.groupColumnCount > 0 ? internalLimit(4, small: 1) : 1
         group?.beginFold(run.bindings)
@@ -180,7 +183,7 @@ final class PageReducer: PageReduction {
             missingMatchCount -= 1
             partition?.matchCount += 1
         }
-        guard missingMatchCount <= 0 else { return }
+        guard missingMatchCount <= 0 || isMatch && output.byteCount >= keptByteLimit else { return }
         let key: UnsafeRawBufferPointer = run.held.key
         summary.end = ReadMark(token: Token(ofKey: key.bytes), key: [UInt8](key), clustering: [UInt8](clustering))
         partition?.end = [UInt8](clustering)

@@ -2,9 +2,11 @@ import CQL
 import Cluster
 import Coordination
 import DataModel
-import Query
 import SimulatedHost
+import Storage
 import Testing
+
+@testable import Query
 
 /// A read that returns little of what it reads must not take a round trip for each page or partition.
 @Suite struct LongReadCostTests {
@@ -44,6 +46,51 @@ import Testing
                 <= 6)
         guard rowCount < 5_000 else { return }
         #expect(try roundTrips("SELECT c FROM t WHERE k = 0", (0..<rowCount).map(String.init), in: cluster) <= 7)
+    }
+
+    /// Each is larger than an ordinary page.
+    @Test func aCountOfVeryLargePartitionsReadsFourAtATime() throws {
+        let cluster = try cluster(keys: 0..<24, rowCount: 70, byteCount: 20_000)
+        let keys = (0..<24).map(String.init).joined(separator: ", ")
+        #expect(try roundTrips("SELECT count(*) FROM t WHERE k IN (\(keys))", ["1680"], in: cluster) <= 12)
+    }
+
+    @Test func aSlowPageOfAnINEndsBetweenItsPartitions() throws {
+        let cluster = try cluster(keys: 0..<48, rowCount: 35, byteCount: 20_000)
+        let keys = (0..<48).map(String.init).joined(separator: ", ")
+        let rows = (0..<48).flatMap { key in (0..<35).map { "\(key) | \($0)" } }
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(20), maximum: .milliseconds(20))
+        let node = try #require(cluster.nodes[0])
+        let reads = node.group.engine.shards[0].reads
+        var (found, state): ([String], [UInt8]?) = ([], nil)
+        repeat {
+            // Only the pages of a client, which has a permit, end early.
+            var paged = RequestContext(consistency: .all, pageSize: 5_000, pagingState: state, keyspace: "ks")
+            paged.permit = ReadPermit(reads, reads.coordinators, shares: ServiceLevel.fullShares)
+            let context = paged
+            defer { context.permit?.release() }
+            let result = try cluster.world.run {
+                try await node.execute("SELECT k, c FROM t WHERE k IN (\(keys)) USING TIMEOUT 400ms", [], context)
+            }
+            guard case .rows(let page) = result.kind else { break }
+            found += NodeUnderTest.texts(page)
+            state = page.pagingState
+        } while state != nil
+        #expect(found == rows)
+    }
+
+    @Test func anEnlargedPageWhoseRowsBeginToMatchIsContinued() throws {
+        let cluster = try cluster(keys: 0..<1, rowCount: 600, byteCount: 20_000)
+        let matches = (300..<600).map(String.init)
+        try cluster.run("UPDATE t SET v = 2 WHERE k = 0 AND c IN (\(matches.joined(separator: ", ")))", .all)
+        let rows = matches.map { "\($0) | '\(String(repeating: "x", count: 20_000))'" }
+        #expect(try roundTrips("SELECT c, p FROM t WHERE k = 0 AND v = 2 ALLOW FILTERING", rows, in: cluster) <= 16)
+    }
+
+    @Test(arguments: [(100, 1, 16), (1_000, 1, 1), (2_000, 4, 3)])
+    func pagesGrowOnlyAsFarAsTheTimeAllows(milliseconds: UInt64, growth: Int, limit: Int) {
+        #expect(ReadWindow.growthLimit(after: milliseconds * 1_000_000, at: growth, within: .seconds(5)) == limit)
     }
 
     @Test func aDifferenceInAnEnlargedPageIsMerged() throws {
