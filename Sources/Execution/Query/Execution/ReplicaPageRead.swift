@@ -394,7 +394,7 @@ final class ReplicaPageRead: @unchecked Sendable {
 
     private func page(_ request: PageRequest, from plan: ReplicaPlan) async throws -> MergedPage {
         if let serial { return try await serial.page(request, plan) }
-        let page: MergedPage = try await proxy.page(request, plan, level, table, read.deadline, trace)
+        let page: MergedPage = try await proxy.page(request, plan, level, table, read.deadline(of: request), trace)
         // Cleanup may have deleted the local rows meanwhile. A remote replica rejects an outdated placement by itself.
         if plan.placement != proxy.coordination.view.placementEpoch, plan.localPosition >= 0,
             case .range = request.command.partitions,
@@ -487,8 +487,8 @@ final class ReplicaPageRead: @unchecked Sendable {
         if case let enlarged = sizing.growth * byteLimit, enlarged > byteLimit, run.permit?.claim(enlarged) != false {
             defer { run.permit?.use(-enlarged) }
             do { return try await self.page(part, command, sizing, enlarged, tombstoneCount: tombstoneCount) } catch {
-                // It may have met more tombstones than an ordinary page may, or have overflowed a link.
-                guard case CQLError.readFailure = error else { throw error }
+                guard read.mayRetryEnlargedPage(after: error) else { throw error }
+                endSlowPage()
                 hasFailed = true
             }
         }

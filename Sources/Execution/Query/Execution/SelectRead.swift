@@ -150,6 +150,21 @@ final class SelectRead: @unchecked Sendable {
         if pageDeadline?.hasPassed(host.time) == true { run.limits.shortenPage(toByteCount: run.rows.count + 1) }
     }
 
+    /// An enlarged page leaves a paged read time for an ordinary one. Its rows may be on disk, after others that were not.
+    func deadline(of request: PageRequest) -> Deadline {
+        guard request.isEnlarged, run.limits.pageByteCount < .max else { return deadline }
+        return Deadline(deadline.remaining(host.time) / 2, host.time)
+    }
+
+    /// It may have met more tombstones than an ordinary page may, have overflowed a link, or have been too slow.
+    func mayRetryEnlargedPage(after error: any Error) -> Bool {
+        switch error {
+        case CQLError.readFailure: true
+        case CQLError.readTimeout: !deadline.hasPassed(host.time)
+        default: false
+        }
+    }
+
     func expect(byteCount: Int) async throws(CQLError) {
         if byteCount > 0, await run.permit?.expect(byteCount, until: deadline.nanoseconds) == false {
             throw .noReadMemory

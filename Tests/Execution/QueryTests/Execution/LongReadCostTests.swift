@@ -61,6 +61,24 @@ import Testing
         let rows = (0..<48).flatMap { key in (0..<35).map { "\(key) | \($0)" } }
         cluster.world.network.defaultLink.latency = SimulatedLatency(
             minimum: .milliseconds(20), maximum: .milliseconds(20))
+        let statement = "SELECT k, c FROM t WHERE k IN (\(keys)) USING TIMEOUT 400ms"
+        #expect(try clientPages(statement, in: cluster) == rows)
+    }
+
+    /// The rows in the memtable let the pages grow, and the others are on a slow disk.
+    @Test func anEnlargedPageThatIsTooSlowGivesWayToAnOrdinaryOne() throws {
+        let cluster = try cluster(keys: 0..<1, rowCount: 1_200, byteCount: 20_000)
+        for case let node? in cluster.nodes { try cluster.world.run { try await node.group.engine.flush() } }
+        let padding = String(repeating: "x", count: 20_000)
+        for row in -280..<0 { try cluster.run("UPDATE t SET p = '\(padding)' WHERE k = 0 AND c = \(row)", .all) }
+        for machine in cluster.machines {
+            machine.disk.faults.cacheMissProbability = 1
+            machine.disk.faults.latency = SimulatedLatency(minimum: .milliseconds(10), maximum: .milliseconds(10))
+        }
+        #expect(try clientPages("SELECT c FROM t WHERE k = 0", in: cluster) == (-280..<1_200).map(String.init))
+    }
+
+    private func clientPages(_ statement: String, in cluster: ClusterUnderTest) throws -> [String] {
         let node = try #require(cluster.nodes[0])
         let reads = node.group.engine.shards[0].reads
         var (found, state): ([String], [UInt8]?) = ([], nil)
@@ -71,13 +89,13 @@ import Testing
             let context = paged
             defer { context.permit?.release() }
             let result = try cluster.world.run {
-                try await node.execute("SELECT k, c FROM t WHERE k IN (\(keys)) USING TIMEOUT 400ms", [], context)
+                try await node.execute(statement, [], context)
             }
             guard case .rows(let page) = result.kind else { break }
             found += NodeUnderTest.texts(page)
             state = page.pagingState
         } while state != nil
-        #expect(found == rows)
+        return found
     }
 
     @Test func anEnlargedPageWhoseRowsBeginToMatchIsContinued() throws {
