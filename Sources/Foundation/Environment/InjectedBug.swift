@@ -89,6 +89,9 @@ package enum InjectedBug: String, CaseIterable, Sendable {
     case trustReducedPage = "trust-reduced-page"
     case trustMatchedRows = "trust-matched-rows"
     case splitMatchedPartition = "split-matched-partition"
+    case keepShortPartition = "keep-short-partition"
+    case trustGuestQuorum = "trust-guest-quorum"
+    case conditionIgnoresValue = "condition-ignores-value"
 
     /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
     package nonisolated(unsafe) static var active: InjectedBug?
@@ -180,6 +183,9 @@ package enum InjectedBug: String, CaseIterable, Sendable {
         case .trustReducedPage: "a coordinator accepts rows that one replica has filtered although another differs"
         case .trustMatchedRows: "a coordinator accepts the rows of an index search although their digests differ"
         case .splitMatchedPartition: "an index query reads the first matches of a partition before the others"
+        case .keepShortPartition: "a partition that has too few rows after the merge is not read again"
+        case .trustGuestQuorum: "a serial read that shares a ballot is answered although its quorum lacks a decision"
+        case .conditionIgnoresValue: "the hot path takes an equality for true if the column has any value"
         case .copyIsNewWrite: "a driver's second copy of a serial write gets a new timestamp"
         case .ignoreMissingAnswers: "the health of a peer is estimated only from the answers that arrive quickly"
         case .overlookHungDisk: "a node does not notice that its own disk is slow or hangs"

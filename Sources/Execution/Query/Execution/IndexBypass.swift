@@ -52,6 +52,7 @@ struct IndexBypass {
             if !run.isPageFull, !run.isDone { try run.leavePartition() }
             if run.isPageFull || run.isDone { return .satisfied }
             guard let later = rest.take() else { return .finished }
+            if read.endLatePage() { return .satisfied }
             (command, scannedCount) = (later, min(scannedCount + count, 1 << 50))
         }
     }

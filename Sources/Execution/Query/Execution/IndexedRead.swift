@@ -258,7 +258,7 @@ final class IndexedRead: @unchecked Sendable {
             if read.run.isPageFull || read.run.isDone { return true }
         }
         if isComplete { try read.run.leavePartition() }
-        return false
+        return read.endLatePage()
     }
 
     /// Consumes the agreed rows, and reads the others in their places, until the page is full.

@@ -29,6 +29,9 @@ struct PageLimits {
     /// Whether there is a page size or a LIMIT.
     var limitsRowCount: Bool { pageSize != .max || remaining < Int(Int32.max) }
 
+    /// Whether the page may have fewer rows than the client has asked for, and still be followed by another.
+    var mayEndEarly: Bool { pageByteCount < .max }
+
     /// Whether the PER PARTITION LIMIT has been reached.
     var isPartitionDone: Bool { remainingInPartition <= 0 }
 

@@ -1,8 +1,4 @@
-import Coordination
-import Storage
-
-/// Chooses the row limits of replica requests when a SELECT uses only the first rows of each partition, and enlarges the pages
-/// of one that returns little of what it reads.
+/// Chooses the row limits of replica requests when a SELECT uses only the first rows of each partition.
 ///
 ///     one partition ─▶ request the rows needed ─▶ too few after the merge ─▶ retry with a larger limit
 ///     a range ─▶ replicas limit each partition ─▶ too few rows of some after the merge ─▶ `ShortPartitions`
@@ -25,9 +21,7 @@ struct PageSizing: Sendable {
     var refillLimit: Int = 0
     /// Whether an earlier page of the partition or range has been read.
     private(set) var isContinued: Bool = false
-    /// How many ordinary pages the next one covers.
-    private(set) var growth: Int = 1
-    private var mayGrow: Bool = true
+    var growth: PageGrowth = PageGrowth()
 
     init(_ plan: SelectPlan, perPartitionLimit: Int, isRange: Bool) {
         let quota: Int = plan.isDistinct ? 1 : perPartitionLimit
@@ -36,6 +30,7 @@ struct PageSizing: Sendable {
             return
         }
         self.quota = quota
+        growth.forbid()
         // Replicas neither filter nor group. The filters of DISTINCT match all rows of a partition or none.
         guard plan.isDistinct || !plan.isAggregate && plan.restrictions.filters.isEmpty else { return }
         if isRange { partitionRowLimit = quota } else { rowLimit = quota }
@@ -60,35 +55,7 @@ struct PageSizing: Sendable {
         rowLimit = 4 * min(rowLimit, PageSizing.maximumRowLimit)
     }
 
-    /// Lets pages cover more rows while their responses stay small, so that a count or a filter takes few round trips.
-    ///
-    /// - Parameters:
-    ///   - sentByteCount: the size of the last response.
-    ///   - byteLimit: that of an ordinary page, which the next response should not exceed.
-    mutating func grow(sentByteCount: Int, byteLimit: Int, upTo limit: Int) {
-        guard mayGrow, quota == nil else { return }
-        growth = max(1, min(4 * growth, limit, growth * byteLimit / max(1, sentByteCount)))
-    }
-
-    /// Enlarges the first page, because earlier parts were large and returned little.
-    mutating func begin(withGrowth factor: Int) { if quota == nil { growth = factor } }
-
-    /// Returns to ordinary pages: for good after a larger one has failed, and otherwise for the next page.
-    mutating func endGrowth(hasFailed: Bool) { (growth, mayGrow) = (1, mayGrow && !hasFailed) }
-
     private mutating func shrink() {
         if let quota { rowLimit = quota + PageSizing.spareRowCount }
-    }
-}
-
-extension SelectRun {
-    /// Returns the unread remainder of a command, or nil if there is none.
-    func rest(of command: ReadCommand, after covered: ReadMark?) -> ReadCommand? {
-        guard var mark = covered else { return nil }
-        if canSkipRestOfPartition, mark.key.withUnsafeBytes({ held.hasKey($0) }) { mark.clustering = nil }
-        if case .one = command.partitions, mark.clustering == nil { return nil }
-        let rest: ReadCommand = command.after(mark)
-        if case .one = rest.partitions { return rest.slices.isEmpty ? nil : rest }
-        return rest.partitions.start < rest.partitions.end ? rest : nil
     }
 }

@@ -1,4 +1,3 @@
-import CQL
 import Coordination
 import DataModel
 import Environment
@@ -15,7 +14,7 @@ struct SizedPage: Sendable {
     ///   which arrives whole.
     func reducedByteCount(from plan: ReplicaPlan, _ level: Consistency, used: Int) -> Int {
         if merged.summary?.end != nil { return merged.storedByteCount }
-        let isWhole: Bool = sizing.growth == 1 && plan.localPosition >= 0 && !plan.canReadLocally(at: level)
+        let isWhole: Bool = sizing.growth.factor == 1 && plan.localPosition >= 0 && !plan.canReadLocally(at: level)
         return isWhole ? min(merged.byteCount, used) : merged.byteCount
     }
 }
@@ -36,27 +35,6 @@ enum PageSource: Sendable {
         case .single(let work): try await work.value()
         case .group(let work, let index): try await work.value()[index].page()
         case .unread: throw NotRead()
-        }
-    }
-}
-
-extension ReplicaPageRead {
-    /// The outcome of reading a part.
-    enum Progress {
-        case needsMore
-        /// No more rows are needed.
-        case satisfied
-        /// The placement has changed or a joined read has failed. The commands remain to be read.
-        case needsReplanning([ReadCommand])
-        /// Only this many parts were read, because the window was too wide for their size.
-        case stopped(count: Int)
-    }
-
-    /// A page holds at least one row regardless of its byte limit, so concurrent large rows can overflow a send queue.
-    static func mayBeCongestion(_ error: CQLError) -> Bool {
-        switch error {
-        case .readFailure, .readTimeout: !TombstoneReport.isCause(of: error)
-        default: false
         }
     }
 }

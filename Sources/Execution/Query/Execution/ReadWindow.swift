@@ -89,17 +89,6 @@ struct ReadWindow {
         fittingCount = min(max(ReadWindow.narrowestCount, count), ReadWindow.maximumCount)
     }
 
-    /// Returns by which factor the pages of `count` concurrent parts may grow, with this much memory for all reads.
-    static func growthLimit(of count: Int, memoryByteCount: Int) -> Int {
-        min(internalLimit(16, small: 3), min(16 << 20, memoryByteCount / 8) / (count * byteLimit(of: count)))
-    }
-
-    /// Returns by which factor pages may grow, if the last one took `elapsed` at this growth. A request that outlasts the
-    /// statement would lose the rows that have been read.
-    static func growthLimit(after elapsed: UInt64, at growth: Int, within remaining: Duration) -> Int {
-        Int(min(1_000, Double(growth) * Double(remaining.clampedNanoseconds) / 3 / Double(max(1, elapsed))))
-    }
-
     /// Returns the size limit of a page with some of the `count` parts that are in flight.
     static func byteLimit(for partCount: Int = 1, of count: Int) -> Int {
         max(minimumByteLimit, byteLimit / max(narrowestCount, count) * partCount)

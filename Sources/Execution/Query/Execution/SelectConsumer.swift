@@ -136,7 +136,7 @@ final class SelectConsumer: RowConsumer {
             guard run.resultByteCount <= run.byteLimit else { throw run.tooLarge }
             try await read.waitForMemory()
         }
-        if run === read.run, run.rows.count > run.byteLimit / 4, run.limits.pageByteCount < .max { read.endSlowPage() }
+        if run === read.run, run.rows.count > run.byteLimit / 4 { read.endSlowPage() }
     }
 
     func awaiting<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) async throws -> Value {

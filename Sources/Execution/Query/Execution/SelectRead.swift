@@ -45,8 +45,8 @@ final class SelectRead: @unchecked Sendable {
     var hasPassedOverIndex: Bool = false
     /// For EXPLAIN: whether replicas would read the rows that their indexes match.
     var readsMatchesOnReplicas: Bool = false
-    /// When a large page stops growing, so that it does not time out. Set once the page is large.
-    private var pageDeadline: Deadline?
+    /// When a page ends after its next row, and when it ends without one. Set once the page is large or takes further requests.
+    private var pageDeadlines: (slow: Deadline, late: Deadline)?
     let cancellation: ReadCancellation?
     private let host: Host
 
@@ -144,25 +144,27 @@ final class SelectRead: @unchecked Sendable {
         run.permit?.keep(keyCount: commands.count + (commands.first?.slices.count ?? 0)) == false ? nil : self
     }
 
-    /// Ends a large page after its next row, once it has used half of the time that was left when it became large.
+    /// Ends the page after its next row, once it has used half of the time that was left at the first call.
     func endSlowPage() {
-        pageDeadline = pageDeadline ?? Deadline(deadline.remaining(host.time) / 2, host.time)
-        if pageDeadline?.hasPassed(host.time) == true { run.limits.shortenPage(toByteCount: run.rows.count + 1) }
-    }
-
-    /// An enlarged page leaves a paged read time for an ordinary one. Its rows may be on disk, after others that were not.
-    func deadline(of request: PageRequest) -> Deadline {
-        guard request.isEnlarged, run.limits.pageByteCount < .max else { return deadline }
-        return Deadline(deadline.remaining(host.time) / 2, host.time)
-    }
-
-    /// It may have met more tombstones than an ordinary page may, have overflowed a link, or have been too slow.
-    func mayRetryEnlargedPage(after error: any Error) -> Bool {
-        switch error {
-        case CQLError.readFailure: true
-        case CQLError.readTimeout: !deadline.hasPassed(host.time)
-        default: false
+        guard run.limits.mayEndEarly else { return }
+        if pageDeadlines == nil, case let left = deadline.remaining(host.time) {
+            pageDeadlines = (Deadline(left / 2, host.time), Deadline(left / 4 * 3, host.time))
         }
+        if pageDeadlines?.slow.hasPassed(host.time) == true { run.limits.shortenPage(toByteCount: run.rows.count + 1) }
+    }
+
+    /// Ends the page at its last row after three quarters of that time, and returns whether it has. The caller must stop
+    /// reading. The next page reads again what followed that row.
+    ///
+    /// A page without rows continues, because some drivers take an empty page for the last. So does one with a PER PARTITION
+    /// LIMIT, whose count may belong to a later partition by now.
+    func endLatePage() -> Bool {
+        endSlowPage()
+        guard pageDeadlines?.late.hasPassed(host.time) == true, run.rowCount > 0, plan.perPartitionLimit == nil else {
+            return false
+        }
+        run.limits.shortenPage(toByteCount: run.rows.count)
+        return true
     }
 
     func expect(byteCount: Int) async throws(CQLError) {

@@ -1,5 +1,6 @@
 import Coordination
 import DataModel
+import Environment
 import Primitives
 import Storage
 
@@ -60,6 +61,9 @@ struct ShortPartitions {
         _ page: MergedPage, for request: PageRequest, refillLimit: inout Int,
         _ send: (PageRequest) async throws -> MergedPage
     ) async throws -> MergedPage {
+        #if PLANTS
+        if InjectedBug.isEnabled(.keepShortPartition) { return page }
+        #endif
         // A row with only dropped columns is live only on its replica, and so is a hidden view row.
         if page.pages.count == 1, try run.rowCounts(of: page).dead == 0 { return page }
         let all: [Tally] = try ShortPartitions.tallies(of: page, limit: quota, quota: quota, run)

@@ -23,7 +23,7 @@ struct ShortReads {
             count += quota ?? (run.plan.table.statics.isEmpty ? 0 : 1)
         }
         return min(
-            count < SelectRun.maximumInnerPageSize ? count : SelectRun.maximumInnerPageSize * sizing.growth,
+            count < SelectRun.maximumInnerPageSize ? count : SelectRun.maximumInnerPageSize * sizing.growth.factor,
             sizing.rowLimit)
     }
 

@@ -1,5 +1,6 @@
 import CQL
 import DataModel
+import Environment
 import Primitives
 import Storage
 
@@ -46,6 +47,9 @@ final class FastCondition {
         defer { slots.clear() }
         if let requiresRow { return slots.isLive == requiresRow }
         for (slot, source) in equalities ?? [] {
+            #if PLANTS
+            if InjectedBug.isEnabled(.conditionIgnoresValue), slots.values[slot].hasValue { continue }
+            #endif
             // Equal bytes are equal values of any type, and an operand that equals a stored value is valid.
             let isEqual: Bool? =
                 slots.values[slot].hasValue

@@ -2,6 +2,8 @@ import CQL
 import Cluster
 import Coordination
 import DataModel
+import Environment
+import Glibc
 import Primitives
 import SimulatedHost
 import Testing
@@ -82,6 +84,16 @@ import Testing
         // A mismatch adds a round trip for the data, and one for the repair.
         #expect(roundTrips <= (cause == .droppedColumn ? 15 : 35), "\(statement) on \(shape.counts.count) partitions")
     }
+
+    #if PLANTS
+    @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfShortPartitionsIsFound() {
+        InjectedBug.active = .keepShortPartition
+        defer { InjectedBug.active = nil }
+        withKnownIssue {
+            for cause in [Cause.droppedColumn, .missedDeletions] { try limitsAreRightAndCheap(cause: cause, seed: 8) }
+        }
+    }
+    #endif
 
     /// Each partition has two live rows, and then more deleted ones than a page may read in all.
     @Test func aShortPartitionDoesNotMakeTheOthersReadFurther() throws {

@@ -78,14 +78,29 @@ import Testing
         #expect(try clientPages("SELECT c FROM t WHERE k = 0", in: cluster) == (-280..<1_200).map(String.init))
     }
 
-    private func clientPages(_ statement: String, in cluster: ClusterUnderTest) throws -> [String] {
+    /// Neither stretch without a match takes the whole timeout, but the first page would need both.
+    @Test(arguments: ["k = 0 AND ", ""]) func aSlowFilterReturnsTheMatchesThatItHolds(key: String) throws {
+        let cluster = try cluster(keys: 0..<1, rowCount: 1_000, byteCount: 20_000)
+        try cluster.run("UPDATE t SET v = 2 WHERE k = 0 AND c IN (330, 999)", .all)
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(20), maximum: .milliseconds(20))
+        // A low priority keeps the pages from growing, so their number does not depend on the timeout.
+        let (statement, start) = ("SELECT c FROM t WHERE \(key)v = 2 ALLOW FILTERING", cluster.world.nowNanoseconds)
+        #expect(try clientPages(statement + " USING TIMEOUT 60s", shares: 100, in: cluster) == ["330", "999"])
+        let timeout = (cluster.world.nowNanoseconds - start) / 1_000_000 * 85 / 100
+        #expect(try clientPages(statement + " USING TIMEOUT \(timeout)ms", shares: 100, in: cluster) == ["330", "999"])
+    }
+
+    private func clientPages(_ statement: String, shares: Int = ServiceLevel.fullShares, in cluster: ClusterUnderTest)
+        throws -> [String]
+    {
         let node = try #require(cluster.nodes[0])
         let reads = node.group.engine.shards[0].reads
         var (found, state): ([String], [UInt8]?) = ([], nil)
         repeat {
             // Only the pages of a client, which has a permit, end early.
             var paged = RequestContext(consistency: .all, pageSize: 5_000, pagingState: state, keyspace: "ks")
-            paged.permit = ReadPermit(reads, reads.coordinators, shares: ServiceLevel.fullShares)
+            paged.permit = ReadPermit(reads, reads.coordinators, shares: shares)
             let context = paged
             defer { context.permit?.release() }
             let result = try cluster.world.run {
@@ -108,7 +123,7 @@ import Testing
 
     @Test(arguments: [(100, 1, 16), (1_000, 1, 1), (2_000, 4, 3)])
     func pagesGrowOnlyAsFarAsTheTimeAllows(milliseconds: UInt64, growth: Int, limit: Int) {
-        #expect(ReadWindow.growthLimit(after: milliseconds * 1_000_000, at: growth, within: .seconds(5)) == limit)
+        #expect(PageGrowth.limit(after: milliseconds * 1_000_000, at: growth, within: .seconds(5)) == limit)
     }
 
     @Test func aDifferenceInAnEnlargedPageIsMerged() throws {

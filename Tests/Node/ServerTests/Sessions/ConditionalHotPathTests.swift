@@ -2,6 +2,7 @@ import CQL
 import Cluster
 import DataModel
 import Environment
+import Glibc
 import Primitives
 import Query
 import SimulatedHost
@@ -43,8 +44,23 @@ import Testing
         ("SELECT c, s, v, t FROM k.% WHERE p = ?", [[int(1)]]),
     ]
 
-    /// A traced request takes the general path.
     @Test(arguments: [1, 3]) func resultsAreThoseOfTheGeneralPath(nodeCount: Int) throws {
+        try runOnBothPaths(nodeCount: nodeCount) { hot, general in
+            for (hot, general) in zip(hot, general) { #expect(hot == general) }
+            #expect(hot.count { $0.hasSuffix("[[Optional([1])]]") } >= 12)
+        }
+    }
+
+    #if PLANTS
+    @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfConditionsIsFound() throws {
+        InjectedBug.active = .conditionIgnoresValue
+        defer { InjectedBug.active = nil }
+        try runOnBothPaths(nodeCount: 1) { hot, general in #expect(hot != general) }
+    }
+    #endif
+
+    /// A traced request takes the general path.
+    private func runOnBothPaths(nodeCount: Int, _ check: @escaping @Sendable ([String], [String]) -> Void) throws {
         try OperatedCluster.run(Array(repeating: "a", count: nodeCount), replication: "\(nodeCount)", shardCount: 2) {
             nodes in
             let client = try await nodes.cluster.clients.start(on: nodes[0], version: .v4)
@@ -71,8 +87,7 @@ import Testing
                 }
                 results.append(answers)
             }
-            for (hot, general) in zip(results[0], results[1]) { #expect(hot == general) }
-            #expect(results[0].count { $0.hasSuffix("[[Optional([1])]]") } >= 12)
+            check(results[0], results[1])
         }
     }
 
