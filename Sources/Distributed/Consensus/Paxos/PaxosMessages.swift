@@ -22,11 +22,14 @@ package struct PaxosPrepare: Sendable, Hashable {
     var repeatable: UUID?
     /// Whether a read without a ballot takes priority until its request reads without this flag.
     var isHolding: Bool = false
+    /// Whether it is a read of a `SharedBallot`, which needs only the ballots of the replica's values.
+    var isGuest: Bool = false
     var roundTime: RoundTime = .short
 
     var verb: Verb { roundTime.isShort ? untimedVerb : .paxosTimedPrepare }
     private var untimedVerb: Verb {
-        isHolding ? .paxosHoldingRead : repeatable == nil ? .paxosPrepare : .paxosPrepareWrite
+        if isGuest { return .paxosGuestRead }
+        return isHolding ? .paxosHoldingRead : repeatable == nil ? .paxosPrepare : .paxosPrepareWrite
     }
 
     package init(
@@ -84,12 +87,15 @@ package struct PaxosPrepare: Sendable, Hashable {
         let isTimed: Bool = outerVerb == .paxosTimedPrepare
         let time: RoundTime = isTimed ? RoundTime(milliseconds: try reader.readUInt16()) : .short
         let verb: Verb? = isTimed ? Verb(rawValue: try reader.readUInt8()) : outerVerb
-        guard verb == .paxosPrepare || verb == .paxosPrepareWrite || verb == .paxosHoldingRead else {
+        guard
+            verb == .paxosPrepare || verb == .paxosPrepareWrite || verb == .paxosHoldingRead || verb == .paxosGuestRead
+        else {
             throw .invalid(offset: reader.offset, what: "an unknown kind of prepare")
         }
         let write: UUID? = verb == .paxosPrepareWrite ? try reader.readIdentifier() : nil
         try self.init(decoding: reader.rest)
         (repeatable, isHolding, roundTime) = (write, verb == .paxosHoldingRead, time)
+        isGuest = verb == .paxosGuestRead
     }
 }
 

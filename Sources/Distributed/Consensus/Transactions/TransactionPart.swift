@@ -166,14 +166,8 @@ final class TransactionPart: @unchecked Sendable {
         renewal = paxos.loop.schedule(after: run.roundTime.renewalInterval) { [self] in
             guard let promised = round else { return }
             renewPriority()
-            paxos.prepareRound(isShared ? .none : promised.ballot, emptyRead, promised.asked, run) { _ in }
+            paxos.prepareRound(isShared ? .none : promised.ballot, run.request.emptyRead, promised.asked, run) { _ in }
         }
-    }
-
-    private var emptyRead: PageRequest {
-        var read: PageRequest = run.request.read
-        read.command.slices = []
-        return read
     }
 
     /// Reads at a moment when nothing is being decided. Reports nil if the partition has begun to move.
@@ -221,7 +215,7 @@ final class TransactionPart: @unchecked Sendable {
         if !read.ballot.isNone { paxos.release(read.ballot, run) }
         run.isHolding = false
         paxos.view.messages.renewClock()
-        readShared(emptyRead, isLast: true) { [self, origin = read.latestCommit?.origin] result in
+        readShared(run.request.emptyRead, isLast: true) { [self, origin = read.latestCommit?.origin] result in
             completion(
                 result.map { (current: PrepareRound?) in
                     current != nil && current?.latestCommit?.origin == origin

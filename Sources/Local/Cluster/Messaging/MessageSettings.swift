@@ -90,7 +90,7 @@ extension Verb {
             .control
         case .probe, .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
             .paxosPropose, .paxosCommit, .paxosPrepareWrite, .paxosRecordGroup, .intentFence, .paxosHoldingRead,
-            .paxosTimedPrepare, .paxosForwardedCommit, .batchStore, .batchRemove,
+            .paxosTimedPrepare, .paxosForwardedCommit, .paxosGuestRead, .batchStore, .batchRemove,
             .checkedMutation, .checkedForwardedMutation,
             .changePublish, .changeLookup, .changeRepaired:
             .data

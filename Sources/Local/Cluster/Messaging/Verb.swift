@@ -55,6 +55,8 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case paxosTimedPrepare = 55
     /// `paxosCommit` for several replicas of a remote datacenter.
     case paxosForwardedCommit = 56
+    /// `paxosPrepare` for a read that uses the ballot of another. Its promise has no mutations.
+    case paxosGuestRead = 57
 
     // Hints and the batchlog.
     case hint = 64

@@ -1,8 +1,11 @@
 import Cluster
-import Consensus
 import Coordination
+import Environment
+import Glibc
 import Primitives
 import Testing
+
+@testable import Consensus
 
 /// What answers come to.
 @Suite struct PaxosRoundTests {
@@ -43,6 +46,27 @@ import Testing
         round.recordResponse(2, .promised(accepted: value(2, ancestors: [1, 0]), committed: value(1)), nil)
         #expect(round.step(attempts: []) == .finish(value(1)))
     }
+
+    /// The commit of the last decision has reached one replica of the host's quorum.
+    private func answersGuest(whoseQuorumHas committed: PaxosProposal?, isEarlyOrEqual: Bool = true) -> Bool {
+        SharedBallot.mayAnswer(
+            round([(value(4), value(3)), (nil, committed)]), isEarlyOrEqual: isEarlyOrEqual,
+            after: round([(value(4), value(3)), (nil, value(4))]))
+    }
+
+    @Test func aReadThatSharesABallotNeedsTheLastDecisionAndRowsOfOneMoment() {
+        #expect(answersGuest(whoseQuorumHas: value(4)))
+        #expect(!answersGuest(whoseQuorumHas: value(3)) && !answersGuest(whoseQuorumHas: nil))
+        #expect(!answersGuest(whoseQuorumHas: value(4), isEarlyOrEqual: false))
+    }
+
+    #if PLANTS
+    @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfSharedBallotsIsFound() {
+        InjectedBug.active = .trustGuestQuorum
+        defer { InjectedBug.active = nil }
+        #expect(answersGuest(whoseQuorumHas: value(3)))
+    }
+    #endif
 
     @Test func whatWasNotAskedDoesNotAnswer() {
         var round = PrepareRound(ballot(9), rule, asked: 3)

@@ -140,6 +140,24 @@ import Testing
         }
     }
 
+    /// Each promise could have the last decision, and together they would fill the link.
+    @Test func serialReadsThatShareABallotDoNotEachFetchALargeDecision() throws {
+        let cluster = try cluster()
+        for row in 0..<48 { try cluster.run("INSERT INTO w (k, c, v) VALUES (0, \(row), \(row))", .all) }
+        try setRoundTrip(20, in: cluster)
+        let (node, time) = (try #require(cluster.nodes[1]), cluster.machines[0].host.time)
+        let map = (0..<8_000).map { "\($0): \($0 &* 2_654_435_761 % 1_000_003)" }.joined(separator: ", ")
+        let answers = try load(cluster, through: Array(repeating: 0, count: 48), seconds: 1, level: .serial) {
+            let end = time.monotonicNanoseconds + 1_000_000_000
+            while time.monotonicNanoseconds < end {
+                _ = try await Self.send("UPDATE w SET m = {\(map)} WHERE k = 0 AND c = 99 IF v = null", to: node).get()
+            }
+        } _: { client, _ in
+            "SELECT v FROM w WHERE k = 0 AND c = \(client)"
+        }
+        #expect(answers.allSatisfy { $0.text == "\($0.client)" && $0.milliseconds < 1_000 })
+    }
+
     @Test func aConditionThatFailsTakesOneRoundTrip() throws {
         let cluster = try cluster()
         try setRoundTrip(80, in: cluster)

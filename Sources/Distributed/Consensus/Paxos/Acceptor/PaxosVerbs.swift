@@ -44,7 +44,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
             let verbs = PaxosVerbs(index, shard, node, replicas, host)
             for verb in [
                 Verb.paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosPropose, .paxosCommit,
-                .paxosTimedPrepare, .paxosForwardedCommit,
+                .paxosTimedPrepare, .paxosForwardedCommit, .paxosGuestRead,
             ] {
                 shard.handle(verb, by: verbs)
             }
@@ -89,7 +89,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     /// Decodes a request. Returns nil if it has been answered.
     private func step(for verb: Verb, _ body: RawSpan, _ reply: ReplyAddress) throws -> AcceptorStep? {
         switch verb {
-        case .paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosTimedPrepare:
+        case .paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosTimedPrepare, .paxosGuestRead:
             let message: PaxosPrepare = try PaxosPrepare(verb, decoding: body)
             let token: Token = message.token
             return PrepareStep(message, token, until: reply.deadlineNanoseconds, on: replica(of: token))

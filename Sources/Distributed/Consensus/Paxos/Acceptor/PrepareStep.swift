@@ -76,6 +76,13 @@ final class PrepareStep: AcceptorStep, @unchecked Sendable {
         guard case .promised = promise else {
             return replica.proposerPriority.refused(token, message.ballot, since: since, time, now: now)
         }
+        // A copy of a large decision for each guest would fill the link, and the host's promise would be dropped.
+        if message.isGuest {
+            response = PrepareResponse(
+                promise: .promised(
+                    accepted: next.accepted?.withoutMutation, committed: next.committed?.withoutMutation),
+                page: nil)
+        }
         replica.proposerPriority.promised(token, message.ballot, since: since, time, now: now)
         response.wasQuiet = stored.state.isQuiet && replica.shard.admission.view.messages.formats >= .distantRounds
         try write(next)

@@ -72,7 +72,18 @@ extension PaxosCoordinator {
             rows = rows.dropFirst(slices.count)
             if !rows.isEmpty { run.renewDeadline() }
         } while !rows.isEmpty
-        return true
+        return await isStillPromised(round, run)
+    }
+
+    /// Checks the ballot after a copy:
+    ///
+    /// 1. A lagging replica promises a higher ballot, and reads for it before the rows arrive.
+    /// 2. Another replica records the decision without its mutation, and then promises that ballot too.
+    /// 3. These two would report the decision, and neither would have read its rows.
+    private func isStillPromised(_ round: PrepareRound, _ run: PaxosRun) async -> Bool {
+        let responses: PrepareRound = await prepareRound(round.ballot, run.request.emptyRead, round.promised, run)
+        run.highest = max(run.highest, responses.highest)
+        return responses.isPromised
     }
 
     /// Whether a transaction's decision must be committed rather than copied. A retry with its ID can acknowledge it

@@ -42,27 +42,30 @@ extension PaxosCoordinator {
     // MARK: Prepare
 
     /// Prepares one ballot on `targets`, together with a read.
-    func sendPrepare(_ ballot: Ballot, _ read: PageRequest, to targets: UInt64, within limit: Duration, _ run: PaxosRun)
-        -> PrepareCollector
-    {
-        let plan: ReplicaPlan = run.plan
+    ///
+    /// - Parameter isGuest: whether the read is that of another request, which uses the run's ballot.
+    func sendPrepare(
+        _ ballot: Ballot, _ read: PageRequest, isGuest: Bool = false, to targets: UInt64, within limit: Duration,
+        _ run: PaxosRun
+    ) -> PrepareCollector {
+        let (plan, trace): (ReplicaPlan, RequestTrace?) = (run.plan, isGuest ? nil : run.trace)
         // A keyspace that had no replicas has no owners to read from.
         let gaining: UInt64 = plan.set.isHandedOver || plan.readers == 0 ? 0 : ~plan.readers
         if view.messages.formats >= .distantRounds { run.roundTime = RoundTime(of: targets, for: run, view) }
         let collector: PrepareCollector = PrepareCollector(
             PrepareRound(ballot, run.rule, asked: targets, gaining: gaining),
             RoundTargets(positions: targets, plan: plan, view: view), for: run)
-        run.trace?.add(ballot.isNone ? "Reading without a ballot" : "Preparing ballot \(ballot.uuid)")
+        trace?.add(ballot.isNone ? "Reading without a ballot" : "Preparing ballot \(ballot.uuid)")
         var message: PaxosPrepare = PaxosPrepare(
             ballot: ballot, since: run.since, placement: stamp(run), table: run.request.table, key: run.request.key,
             read: read)
         (message.repeatable, message.isHolding) = (run.request.repeatable?.id, ballot.isNone && run.isHolding)
-        message.roundTime = run.roundTime
+        (message.roundTime, message.isGuest) = (run.roundTime, isGuest)
         for position in Positions(targets & plan.allPositions & ~plan.localBit) {
             let link: PeerLink = plan.link(at: position, of: view.messages)
             let outcome: SendOutcome = link.begin(
                 message.verb, for: collector, tag: UInt64(position), timeoutMilliseconds: limit.messageMilliseconds,
-                trace: run.trace)
+                trace: trace)
             guard outcome == .ready else {
                 collector.failed(position, plan.set.node(at: position), .nodeDown)
                 continue

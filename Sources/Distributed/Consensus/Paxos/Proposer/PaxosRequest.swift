@@ -3,6 +3,7 @@ package import Coordination
 package import DataModel
 import Environment
 package import Primitives
+import Storage
 
 /// The timeouts of a lightweight transaction.
 package struct PaxosTimeouts: Sendable, Hashable {
@@ -63,6 +64,13 @@ package struct PaxosRequest {
     }
 
     func limited(_ page: PageRequest) -> PageRequest { memory?.limited(page) ?? page }
+
+    /// For a prepare that needs no rows.
+    var emptyRead: PageRequest {
+        var empty: PageRequest = read
+        empty.command.slices = []
+        return empty
+    }
 
     package var table: UUID { read.table }
 

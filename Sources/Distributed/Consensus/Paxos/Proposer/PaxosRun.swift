@@ -173,7 +173,7 @@ final class PaxosRun: @unchecked Sendable {
             mayShare && guest.isRead == isRead && guest.request.canShareRound(with: request)
                 && (!isRead || guest.request.read == request.read)
         }
-        if isRead, mayShare { takeReaders() }
+        if isRead, mayShare, paxos.view.messages.formats >= .distantRounds { takeReaders() }
         if guests.isEmpty { return }
         trace?.add("Sharing the round with \(guests.count) waiting requests")
         if shared == nil { shared = SharedRound() }
@@ -183,8 +183,8 @@ final class PaxosRun: @unchecked Sendable {
     private func takeReaders() {
         let guests: [RoundGuest] = takeWaiting(limit: SharedRound.guestLimit - (readers?.count ?? 0)) {
             (guest: RoundGuest) in
-            // A guest has no timer of its own.
-            guest.isRead && guest.request.canShareBallot(with: request)
+            // A guest has no timer of its own. An older one may have failed as a guest, and must get a ballot of its own.
+            guest.isRead && guest.since >= since && guest.request.canShareBallot(with: request)
                 && (guest.request.timeouts == request.timeouts || guest.deadlineNanoseconds >= deadlineNanoseconds)
         }
         if guests.isEmpty { return }

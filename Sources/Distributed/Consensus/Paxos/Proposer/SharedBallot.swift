@@ -23,7 +23,9 @@ final class SharedBallot {
     /// Sends the guests' reads with the ballot that the host is about to send, or without one.
     func prepare(_ ballot: Ballot, to targets: UInt64, _ host: PaxosRun) {
         reads = guests.map { (guest: RoundGuest) in
-            (host.paxos.sendPrepare(ballot, guest.request.read, to: targets, within: host.remainingTime, host), false)
+            let responses: PrepareCollector = host.paxos.sendPrepare(
+                ballot, guest.request.read, isGuest: true, to: targets, within: host.remainingTime, host)
+            return (responses, false)
         }
     }
 
@@ -46,6 +48,16 @@ final class SharedBallot {
         for guest in guests { guest.finish(.undecided) }
     }
 
+    private static func end(of guest: RoundGuest, _ round: PrepareRound, isEarly: Bool, after promises: PrepareRound)
+        -> RoundGuest.End
+    {
+        let page: MergedPage = round.mergedPage(isReversed: guest.request.read.command.isReversed)
+        guard mayAnswer(round, isEarlyOrEqual: isEarly || page.pages.count == 1, after: promises) else {
+            return .undecided
+        }
+        return (try? guest.evaluate([page], round.ballot, position: 0)) == nil ? .leftOut : .decided(round.ballot)
+    }
+
     /// A guest's quorum must report the host's last decision:
     ///
     /// 1. A decision's commit has reached one replica, which is in the host's quorum and not in the guest's.
@@ -56,16 +68,15 @@ final class SharedBallot {
     /// 1. One replica reads at once, and another waits for its disk.
     /// 2. The host's empty value is chosen, and then two writes. The second replica misses the first of them.
     /// 3. The merged rows would have the second write without the first.
-    private static func end(of guest: RoundGuest, _ round: PrepareRound, isEarly: Bool, after promises: PrepareRound)
-        -> RoundGuest.End
-    {
-        guard round.isPromised, round.ballot == promises.ballot else { return .undecided }
-        let page: MergedPage = round.mergedPage(isReversed: guest.request.read.command.isReversed)
-        let isValid: Bool =
-            round.ballot.isNone
-            ? round.unanimousPage != nil
-            : round.latestCommit?.origin == promises.latestCommit?.origin && (isEarly || page.pages.count == 1)
-        guard isValid else { return .undecided }
-        return (try? guest.evaluate([page], round.ballot, position: 0)) == nil ? .leftOut : .decided(round.ballot)
+    ///
+    /// Replicas check only the host's truncation, when it proposes. A guest whose quorum has missed one would return removed rows.
+    static func mayAnswer(_ round: PrepareRound, isEarlyOrEqual: Bool, after promises: PrepareRound) -> Bool {
+        guard round.isPromised, round.ballot == promises.ballot else { return false }
+        if round.ballot.isNone { return round.unanimousPage != nil }
+        #if PLANTS
+        if InjectedBug.isEnabled(.trustGuestQuorum) { return isEarlyOrEqual }
+        #endif
+        return round.latestCommit?.origin == promises.latestCommit?.origin && isEarlyOrEqual
+            && round.truncation == promises.truncation
     }
 }

@@ -19,6 +19,7 @@ final class RoundGuest: @unchecked Sendable {
 
     let request: PaxosRequest
     let isRead: Bool
+    let since: Int64
     let deadlineNanoseconds: UInt64
     private let caller: any PaxosCaller
     private let loop: any Loop
@@ -33,7 +34,7 @@ final class RoundGuest: @unchecked Sendable {
         _ run: PaxosRun, _ caller: any PaxosCaller,
         _ completion: @escaping @Sendable (End) -> Void
     ) {
-        (request, isRead, loop) = (run.request, run.isRead, run.paxos.loop)
+        (request, isRead, since, loop) = (run.request, run.isRead, run.since, run.paxos.loop)
         (deadlineNanoseconds, self.caller, self.completion) = (run.deadlineNanoseconds, caller, completion)
     }
 

@@ -55,7 +55,8 @@ extension Verb {
         case .readRepair: "READ_REPAIR"
         case .counterMutation: "COUNTER_MUTATION"
         case .truncate: "TRUNCATE"
-        case .paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosTimedPrepare: "PAXOS2_PREPARE"
+        case .paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosTimedPrepare, .paxosGuestRead:
+            "PAXOS2_PREPARE"
         case .paxosPropose: "PAXOS2_PROPOSE"
         case .paxosCommit, .paxosForwardedCommit: "PAXOS_COMMIT"
         case .hint: "HINT"
