@@ -20,6 +20,8 @@ import Testing
     struct Shape {
         var counts: [(rows: Int, affected: Int)]
 
+        init(counts: [(rows: Int, affected: Int)]) { self.counts = counts }
+
         init(_ kind: UInt64, _ random: inout SplitMix64) {
             switch kind {
             case 0: counts = (0..<120).map { _ in (150, Int.random(in: 0..<10, using: &random) == 0 ? 1 : 0) }
@@ -85,13 +87,24 @@ import Testing
         #expect(roundTrips <= (cause == .droppedColumn ? 15 : 35), "\(statement) on \(shape.counts.count) partitions")
     }
 
+    /// Each of two replicas has deleted the row that the other returns as its first.
+    private func firstRowsAfterCrossedDeletions() throws -> [String] {
+        let cluster = try cluster(Shape(counts: [(rows: 4, affected: 0)]), .missedInserts)
+        for node in 0..<2 {
+            try cluster.alone(node) { try $0.run("DELETE FROM t WHERE k = 0 AND c = \(node)", on: node, .one) }
+        }
+        return try cluster.rows("SELECT k, c FROM t PER PARTITION LIMIT 1", .all)
+    }
+
+    @Test func aRowBeyondTheLimitOfTheReplicaThatDeletedItIsNotReturned() throws {
+        #expect(try firstRowsAfterCrossedDeletions() == ["0 | 2"])
+    }
+
     #if PLANTS
-    @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfShortPartitionsIsFound() {
+    @Test(.enabled(if: getenv("MARTLET_PLANT_TESTS") != nil)) func everyPlantedBugOfShortPartitionsIsFound() throws {
         InjectedBug.active = .keepShortPartition
         defer { InjectedBug.active = nil }
-        withKnownIssue {
-            for cause in [Cause.droppedColumn, .missedDeletions] { try limitsAreRightAndCheap(cause: cause, seed: 8) }
-        }
+        #expect(try firstRowsAfterCrossedDeletions() != ["0 | 2"])
     }
     #endif
 
