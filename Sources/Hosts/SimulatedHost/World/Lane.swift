@@ -17,7 +17,7 @@ final class Lane: TaskExecutor, @unchecked Sendable {
     private(set) var isDead = false
     /// A suspended lane queues jobs without running them.
     var isSuspended = false
-    private var jobs: [Job] = []
+    private var jobs: [Job?] = []
     private var head = 0
 
     init(number: Int, world: SimulatedWorld) {
@@ -33,16 +33,21 @@ final class Lane: TaskExecutor, @unchecked Sendable {
 
     func removeFirst() -> Job? {
         guard head < jobs.count else { return nil }
-        let job: Job = jobs[head]
+        if head > 0, head + 1 == jobs.count || head >= 1_024 && (head + 1) * 2 > jobs.count { dropFinishedJobs() }
+        let job: Job? = jobs[head]
         head += 1
         if head == jobs.count {
             jobs.removeAll(keepingCapacity: true)
             head = 0
-        } else if head > 1_024, head * 2 > jobs.count {
-            jobs.removeFirst(head)
-            head = 0
         }
         return job
+    }
+
+    /// A deinitializer may add a job to this lane, so each job is released while the array is not being changed.
+    private func dropFinishedJobs() {
+        for index in 0..<head { withExtendedLifetime(jobs[index].take()) {} }
+        jobs.removeFirst(head)
+        head = 0
     }
 
     /// Drops all queued and future jobs.
