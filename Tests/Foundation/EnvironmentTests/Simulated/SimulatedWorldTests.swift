@@ -42,6 +42,29 @@ import Testing
         }
     }
 
+    private final class Deinitializer: Sendable {
+        private let body: @Sendable () -> Void
+
+        init(_ body: @escaping @Sendable () -> Void) { self.body = body }
+
+        deinit { body() }
+    }
+
+    /// An SSTable does so when a finished job has held its last reference.
+    @Test func aDeinitializerMayAddAJobToItsOwnLoop() throws {
+        let world = SimulatedWorld(seed: 1)
+        let machine = world.makeHost(name: "a", loopCount: 1)
+        let loop = machine.host.loops[0]
+        let hasRun: Bool = try world.run {
+            await withCheckedContinuation { (waiter: CheckedContinuation<Bool, Never>) in
+                let held = Deinitializer { loop.execute { waiter.resume(returning: true) } }
+                loop.execute { withExtendedLifetime(held) {} }
+                loop.execute {}
+            }
+        }
+        #expect(hasRun)
+    }
+
     @Test func anotherSeedGivesAnotherHistory() throws {
         let first: UInt64 = try SimulatedWorldTests.busyHistory(seed: 1)
         let second: UInt64 = try SimulatedWorldTests.busyHistory(seed: 2)
