@@ -146,10 +146,10 @@ public final class PeerLink: @unchecked Sendable {
 
     /// Begins the response to a request. Returns false if it cannot be sent.
     func beginResponse(_ replyAddress: ReplyAddress, _ flags: UInt8) -> Bool {
-        let outcome: SendOutcome = admit()
+        let outcome: SendOutcome = admit(responseTo: replyAddress.verbNumber)
         guard outcome == .ready else {
             if outcome == .overloaded,
-                lane == .bulk || [Verb.readRange.rawValue, Verb.readRow.rawValue].contains(replyAddress.verbNumber)
+                lane == .bulk || Verb(rawValue: replyAddress.verbNumber)?.isAnsweredWithRows == true
             {
                 refuseAsFull(replyAddress)
             }
@@ -203,7 +203,7 @@ public final class PeerLink: @unchecked Sendable {
     }
 
     /// Checks whether the link can accept a message now, and connects if necessary.
-    private func admit() -> SendOutcome {
+    private func admit(responseTo verbNumber: UInt8 = 0) -> SendOutcome {
         shard.loop.mustBeCurrent()
         require(messageStart < 0, "a message is ended before the next begins")
         switch state {
@@ -219,6 +219,8 @@ public final class PeerLink: @unchecked Sendable {
         guard output.count >= limits.waitingByteCount else { return .ready }
         if isWaiting, earliestDeadline <= shard.now { dropExpired() }
         guard output.count >= limits.waitingByteCount else { return .ready }
+        // Their number is limited, because a congested connection reads no more requests.
+        if role == .accepted, Verb(rawValue: verbNumber)?.isAcknowledged == true { return .ready }
         traffic.counts.overloadedOutgoing &+= 1
         return .overloaded
     }

@@ -192,8 +192,9 @@ extension ShardMessages {
             let replyAddress = ReplyAddress(
                 loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
                 verbNumber: 0, trace: 0, id: id, deadlineNanoseconds: .max)
-            return fail(
-                replyAddress, code: TransportFailure.tooLarge, reason: "The response cannot be sent: \(failure)")
+            let code: UInt16 =
+                if case .overloaded = failure { TransportFailure.overloaded } else { TransportFailure.tooLarge }
+            return fail(replyAddress, code: code, reason: "The response cannot be sent: \(failure)")
         }
         loop.execute { [self] in
             guard let removed = requests.remove(id) else { return }

@@ -51,27 +51,49 @@ extension ShardMessages {
         guard
             let owner = ownsConnection(replyAddress) ? self : siblings.first(where: { $0.ownsConnection(replyAddress) })
         else { return }
-        let attemptCount: Int = byteCount > MessageSettings.largeByteCount ? 250 : 0
         await withUnsafeContinuation { (waiter: UnsafeContinuation<Void, Never>) in
-            @Sendable func attempt(_ remainingCount: Int) {
-                if remainingCount > 0, owner.isCrowded(replyAddress, byteCount: byteCount) {
-                    _ = owner.loop.schedule(after: .milliseconds(4)) { attempt(remainingCount - 1) }
-                    return
-                }
-                if !owner.isStopped, let link = owner.beginReply(replyAddress) {
-                    write(&link.output)
-                    link.end()
-                }
-                waiter.resume()
+            let start: @Sendable () -> Void = {
+                let room: QueueRoom = byteCount > MessageSettings.largeByteCount ? .half : .unchecked
+                owner.reply(replyAddress, byteCount: byteCount, waitingFor: room, write) { waiter.resume() }
             }
-            if owner === self { attempt(attemptCount) } else { owner.loop.execute { attempt(attemptCount) } }
+            if owner === self { start() } else { owner.loop.execute(start) }
         }
     }
 
-    private func isCrowded(_ replyAddress: ReplyAddress, byteCount: Int) -> Bool {
-        guard !isStopped, let own = links[replyAddress.link], own.serial == replyAddress.serial else { return false }
+    /// How much of a send queue must be free before a response is written.
+    package enum QueueRoom: Sendable {
+        case unchecked
+        case any
+        /// Leaves space for the responses that are more urgent.
+        case half
+    }
+
+    /// Responds on the connection's loop as soon as there is room, or else after a second.
+    package func reply(
+        _ replyAddress: ReplyAddress, byteCount: Int, waitingFor room: QueueRoom, attemptCount: Int = 250,
+        _ write: @escaping @Sendable (inout ByteWriter) -> Void, completion: @escaping @Sendable () -> Void = {}
+    ) {
+        if attemptCount > 0, lacks(room, for: replyAddress, byteCount: byteCount) {
+            _ = loop.schedule(after: .milliseconds(4)) { [self] in
+                reply(
+                    replyAddress, byteCount: byteCount, waitingFor: room, attemptCount: attemptCount - 1, write,
+                    completion: completion)
+            }
+            return
+        }
+        if !isStopped, let link = beginReply(replyAddress) {
+            write(&link.output)
+            link.end()
+        }
+        completion()
+    }
+
+    private func lacks(_ room: QueueRoom, for replyAddress: ReplyAddress, byteCount: Int) -> Bool {
+        guard room != .unchecked, !isStopped, let own = links[replyAddress.link], own.serial == replyAddress.serial,
+            now < replyAddress.deadlineNanoseconds
+        else { return false }
         let used: PeerLink = byteCount > own.limits.messageByteCount ? link(to: own.peer, lane: .bulk) : own
-        return used.output.count > used.limits.waitingByteCount / 2
+        return room == .any ? used.isFull : used.output.count > used.limits.waitingByteCount / 2
     }
 
     /// Whether this loop owns the connection of a request.

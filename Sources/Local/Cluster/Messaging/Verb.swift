@@ -143,6 +143,24 @@ extension Verb {
         default: false
         }
     }
+
+    /// Whether the response is a few bytes. It is sent even if the queue is full, or large reads would make writes time out.
+    var isAcknowledged: Bool {
+        switch self {
+        case .mutation, .forwardedMutation, .checkedMutation, .checkedForwardedMutation, .counterMutation: true
+        case .readRepair, .batchStore, .paxosPropose, .paxosCommit, .paxosForwardedCommit: true
+        default: false
+        }
+    }
+
+    /// Whether the response has rows. The sender learns if they did not fit into the queue, and may ask again.
+    var isAnsweredWithRows: Bool {
+        switch self {
+        case .readRow, .readRange, .findPlaces: true
+        case .paxosPrepare, .paxosPrepareWrite, .paxosHoldingRead, .paxosTimedPrepare, .paxosGuestRead: true
+        default: false
+        }
+    }
 }
 
 /// The classes of internode connections, which keep large messages from delaying urgent ones.

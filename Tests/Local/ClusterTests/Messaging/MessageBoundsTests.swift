@@ -197,6 +197,39 @@ import Testing
         }
     }
 
+    private static func send(_ verb: Verb, _ tag: UInt64, _ collector: Collector, _ shard: ShardMessages) -> SendOutcome
+    {
+        let link = shard.link(to: MessageWorld.id(1), lane: .data)
+        let outcome = link.begin(verb, for: collector, tag: tag, timeoutMilliseconds: 9_000)
+        if outcome == .ready { link.end() }
+        return outcome
+    }
+
+    /// The handler answers later, so that the connection cannot pause between the requests.
+    @Test(arguments: [Verb.paxosPrepare, .paxosPropose, .mutation])
+    func aFullQueueRefusesRowsAndSendsAcknowledgements(verb: Verb) throws {
+        var settings = MessageSettings()
+        settings.data = LaneLimits(frameByteCount: 1 << 20, waitingByteCount: 5_000, unsentByteCount: 2_000)
+        let nodes = MessageWorld(seed: 9, settings: settings)
+        try nodes.run { nodes in
+            let (holding, collector) = (HoldingHandler(), Collector())
+            for shard in nodes.services[1].shards { await nodes.onLoop(1, shard) { $0.handle(verb, by: holding) } }
+            for tag in 0..<20 as Range<UInt64> {
+                #expect(
+                    await nodes.onLoop(0, nodes.services[0].shards[0]) { Self.send(verb, tag, collector, $0) } == .ready
+                )
+            }
+            await nodes.pause(.seconds(1))
+            await nodes.onLoop(1, nodes.services[1].shards[Int(holding.replyAddresses[0].loopIndex)]) { shard in
+                let body = [UInt8](repeating: 0, count: 1_000)
+                for reply in holding.replyAddresses { shard.reply(reply, body.span.bytes) }
+            }
+            await nodes.pause(.seconds(1))
+            #expect(
+                [collector.replies.count, collector.failures.count] == (verb == .paxosPrepare ? [5, 15] : [20, 0]))
+        }
+    }
+
     @Test func aCallerThatDoesNotReadItsAnswersIsNotRead() throws {
         var settings = MessageSettings()
         settings.compression = .none
