@@ -158,6 +158,60 @@ import Testing
         #expect(answers.allSatisfy { $0.text == "\($0.client)" && $0.milliseconds < 1_000 })
     }
 
+    /// Together the rows are three times a send queue, and the only other replica that is up must return all of them.
+    @Test(arguments: [(60, 200_000), (240, 50_000)], [false, true])
+    func serialReadsOfLargeRowsDoNotOverflowALink(rows: (count: Int, byteCount: Int), hasWriter: Bool) throws {
+        let cluster = try cluster()
+        try cluster.change("CREATE TABLE ks.l (k int, c int, v int, b text, PRIMARY KEY (k, c))")
+        let value = incompressibleText(byteCount: rows.byteCount)
+        for row in 0..<rows.count {
+            try cluster.run("INSERT INTO l (k, c, v, b) VALUES (0, \(row), \(row), '\(value)')", .all)
+        }
+        cluster.kill(2)
+        cluster.world.network.defaultLink.windowByteCount = 2 << 20
+        try setRoundTrip(20, in: cluster)
+        let (node, time) = (try #require(cluster.nodes[1]), cluster.machines[0].host.time)
+        let answers = try load(cluster, through: Array(repeating: 0, count: rows.count), seconds: 1, level: .serial) {
+            let end = time.monotonicNanoseconds + 1_000_000_000
+            while hasWriter, time.monotonicNanoseconds < end {
+                _ = try await Self.send("UPDATE l SET v = 1 WHERE k = 0 AND c = -1 IF b = null", to: node).get()
+            }
+        } _: { client, _ in
+            "SELECT v FROM l WHERE k = 0 AND c = \(client)"
+        }
+        #expect(answers.filter { $0.text != "\($0.client)" }.prefix(2).map { "\($0)" } == [])
+        let traffic = try cluster.world.run { await node.group.coordination.services.messages.traffic() }
+        #expect(traffic.reduce(0) { $0 + Int($1.counts.sentBytes) } > rows.count * rows.byteCount)
+    }
+
+    /// The coordinator has missed the rows, so a guest is answered only if its promises come before the host's proposal.
+    @Test func serialReadsShareABallotAlthoughTheReplicasDiffer() throws {
+        let cluster = try cluster()
+        try cluster.change("CREATE TABLE ks.l (k int, c int, v int, b text, PRIMARY KEY (k, c))")
+        let value = incompressibleText(byteCount: 20_000)
+        for index in 1...2 {
+            try cluster.alone(index) { cluster in
+                for row in 0..<60 {
+                    try cluster.run(
+                        "INSERT INTO l (k, c, v, b) VALUES (0, \(row), \(row), '\(value)')", on: index, .one)
+                }
+            }
+        }
+        cluster.world.network.defaultLink.windowByteCount = 2 << 20
+        cluster.world.network.defaultLink.line = SimulatedLine(bytesPerSecond: 100 << 20)
+        try setRoundTrip(20, in: cluster)
+        let answers = try load(cluster, through: Array(repeating: 0, count: 60), seconds: 0, level: .serial) {
+            client, _ in
+            "SELECT v FROM l WHERE k = 0 AND c = \(client)"
+        }
+        #expect(answers.filter { $0.text != "\($0.client)" || $0.milliseconds > 400 }.prefix(2).map { "\($0)" } == [])
+    }
+
+    private func incompressibleText(byteCount: Int) -> String {
+        var random = SeededGenerator(seed: 1)
+        return String(decoding: (0..<byteCount).map { _ in UInt8(97 + random.below(26)) }, as: UTF8.self)
+    }
+
     @Test func aConditionThatFailsTakesOneRoundTrip() throws {
         let cluster = try cluster()
         try setRoundTrip(80, in: cluster)

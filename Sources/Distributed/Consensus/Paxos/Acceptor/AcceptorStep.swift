@@ -55,6 +55,11 @@ class AcceptorStep: @unchecked Sendable {
     /// Writes the response of a step that has not failed.
     func writeResponse(to writer: inout ByteWriter) {}
 
+    /// The approximate size of that response, if it can be large.
+    var responseByteCount: Int { 0 }
+    /// Whether a ballot stays open until the response arrives, so that other requests wait for it too.
+    var isAwaitedByProposer: Bool { true }
+
     func describe(in trace: RequestTrace) {}
 
     /// - Parameter completion: may be called before this returns.

@@ -3,6 +3,7 @@ package import Coordination
 import DataModel
 package import Environment
 import Primitives
+import Storage
 
 /// Handles Paxos requests from coordinators on one loop.
 ///
@@ -115,7 +116,14 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         inFlightByteCount -= byteCount
         if let failure = step.failure { return fail(reply, failure) }
         if reply.isTraced, let trace = messages.trace(of: reply) { step.describe(in: trace) }
-        guard let link = beginReply(reply) else { return }
+        messages.renewClock()
+        // The promises of one shared ballot end with the same sync, and may together be larger than the send queue.
+        if case let byteCount = step.responseByteCount, byteCount > ReadMemory.smallByteCount {
+            return messages.reply(reply, byteCount: byteCount, waitingFor: step.isAwaitedByProposer ? .any : .half) {
+                step.writeResponse(to: &$0)
+            }
+        }
+        guard let link = messages.beginReply(reply) else { return }
         step.writeResponse(to: &link.output)
         link.end()
     }
@@ -126,10 +134,5 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         }
         messages.fail(
             reply, code: ReplicaFailure.incompatibleSchema.rawValue, reason: "This node has no table with id \(id)")
-    }
-
-    private func beginReply(_ reply: ReplyAddress) -> PeerLink? {
-        messages.renewClock()
-        return messages.beginReply(reply)
     }
 }

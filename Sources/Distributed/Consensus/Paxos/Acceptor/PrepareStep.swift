@@ -55,7 +55,8 @@ final class PrepareStep: AcceptorStep, @unchecked Sendable {
             try sync()
             return .respond
         default:
-            permit.take()?.release()
+            // A response to another node may still wait for its link.
+            if sender == nil { permit.take()?.release() }
             return .end
         }
     }
@@ -108,6 +109,14 @@ final class PrepareStep: AcceptorStep, @unchecked Sendable {
     }
 
     override func writeResponse(to writer: inout ByteWriter) { response.write(to: &writer) }
+
+    override var responseByteCount: Int {
+        guard case .promised(let accepted, let committed) = response.promise else { return 0 }
+        return (accepted?.mutation.count ?? 0) + (committed?.mutation.count ?? 0)
+            + (response.page?.fragments.count ?? 0)
+    }
+
+    override var isAwaitedByProposer: Bool { !message.isGuest && !message.ballot.isNone }
 
     override func describe(in trace: RequestTrace) { trace.add(response, to: message) }
 }

@@ -63,8 +63,13 @@ final class PaxosOperation: @unchecked Sendable {
     private func readQuietly() {
         do {
             let targets: UInt64 = try paxos.participants(run)
+            let limit: Duration = run.remainingTime
+            let collector: PrepareCollector = paxos.sendPrepare(
+                .none, run.request.read, to: targets, within: limit, run)
             run.readers?.prepare(.none, to: targets, run)
-            paxos.prepareRound(.none, run.request.read, targets, run) { [self] in readQuietly($0) }
+            if !collector.notify(within: limit, { [self] in readQuietly(collector.round) }) {
+                readQuietly(collector.round)
+            }
         } catch { fail(error) }
     }
 

@@ -81,11 +81,18 @@ extension PaxosRun {
         guard limit > .zero else { throw failure }
         try paxos.followPlacement(self)
         let (ballot, targets): (Ballot, UInt64) = (paxos.nextBallot(self), try paxos.participants(self))
-        readers?.prepare(ballot, to: targets, self)
         let collector: PrepareCollector = paxos.sendPrepare(
             ballot, request.limited(request.read), to: targets, within: limit, self)
         preparing = collector
-        return collector.notify(within: limit) { [self] in advance { prepared() } } ? nil : prepared()
+        guard let readers else {
+            return collector.notify(within: limit) { [self] in advance { prepared() } } ? nil : prepared()
+        }
+        readers.prepare(ballot, to: targets, self)
+        let resume: () -> Void = { [self] in
+            readers.collect(after: collector.round, self) { [self] in advance { prepared() } }
+        }
+        if !collector.notify(within: limit, resume) { resume() }
+        return nil
     }
 
     private func prepared() -> Proposer.Event? {

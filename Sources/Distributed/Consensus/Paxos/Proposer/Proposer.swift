@@ -155,7 +155,7 @@ package struct Proposer: Sendable {
         if round.failures.values.contains(where: { $0 != .nodeDown }) {
             return .fail(round.failures.areAllUnresponsive ? [:] : round.failures)
         }
-        // Connections have just broken, but the nodes may be back immediately.
+        // Connections are full or have just broken, but the nodes may be back immediately.
         return round.isLost ? perform(.pause(isContended: false), then: retry) : retry
     }
 

@@ -34,6 +34,8 @@ class ResponseCollector: ReplyReceiver, @unchecked Sendable {
         switch failure {
         // The message has the same timeout as the round, whose timer handles it.
         case .timedOut: break
+        // Like a full send queue on this side, it says nothing about the replica, and the proposer tries again.
+        case .refused(_, TransportFailure.overloaded, _): failed(Int(truncatingIfNeeded: tag), node, .nodeDown)
         case .refused(_, let code, _): failed(Int(truncatingIfNeeded: tag), node, ReplicaFailure(refusal: code))
         default: failed(Int(truncatingIfNeeded: tag), node, .nodeDown)
         }

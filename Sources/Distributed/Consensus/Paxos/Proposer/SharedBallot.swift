@@ -20,13 +20,31 @@ final class SharedBallot {
 
     func add(_ taken: [RoundGuest]) { guests += taken }
 
-    /// Sends the guests' reads with the ballot that the host is about to send, or without one.
+    /// Sends the guests' reads with the ballot that the host has just sent, or without one. If they went first, a promise could
+    /// take as long as all their rows, and another proposer would overtake it.
     func prepare(_ ballot: Ballot, to targets: UInt64, _ host: PaxosRun) {
         reads = guests.map { (guest: RoundGuest) in
             let responses: PrepareCollector = host.paxos.sendPrepare(
                 ballot, guest.request.read, isGuest: true, to: targets, within: host.remainingTime, host)
             return (responses, false)
         }
+    }
+
+    /// Calls `completion` when the host may go on with its promises. Guests' promises that arrive with them are counted first.
+    ///
+    /// If the replicas differ in the host's rows, they probably differ in others. The host then waits for its guests, because
+    /// it could not answer those whose promises came after its proposal.
+    func collect(after promises: PrepareRound, _ host: PaxosRun, _ completion: @escaping @Sendable () -> Void) {
+        var awaitedCount: Int = 1
+        let arrived: () -> Void = {
+            awaitedCount -= 1
+            if awaitedCount == 0 { host.paxos.loop.execute(completion) }
+        }
+        if promises.isPromised, promises.mergedPage(isReversed: false).pages.count > 1 {
+            let limit: Duration = min(host.roundTime.renewalInterval, host.remainingTime / 2)
+            for read in reads where read.responses.notify(within: limit, arrived) { awaitedCount += 1 }
+        }
+        arrived()
     }
 
     func noteProposal() {
