@@ -3,6 +3,7 @@
 import collections
 import concurrent.futures
 import json
+import subprocess
 import time
 
 import pytest
@@ -10,6 +11,7 @@ from cassandra import ConsistencyLevel as Level
 from cassandra.query import SimpleStatement
 
 from martlet_cluster import MartletCluster, nodetool
+from martlet_node import binary
 
 ROWS = 20_000
 
@@ -193,3 +195,28 @@ def test_a_paused_repair_of_the_cluster_is_listed_as_a_job_until_it_resumes(clus
             nodetool(cluster, "resumerepair", number=3)
         assert running.result()["state"] == "completed"
     assert "done" in nodetool(cluster, "jobs", "--all", number=2)
+
+
+def test_a_repair_does_not_wait_for_a_change_of_replication_whose_source_is_damaged(tmp_path):
+    cluster = MartletCluster(tmp_path / "cluster").up("--nodes", 2, "--set", "shards=1")
+    replication = "KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': %d}"
+    try:
+        cluster.cql(1, f"CREATE {replication % 1};"
+                       "CREATE TABLE k.t (id int PRIMARY KEY, v text) WITH compression = {'enabled': false}")
+        with cluster.session(1) as session:
+            write(session, session.prepare("INSERT INTO k.t (id, v) VALUES (?, ?)"), ((n, "x" * 400) for n in range(1000)))
+        nodetool(cluster, "flush", "k")
+        cluster.run("stop", 1)
+        path = max((cluster.folder / "node1/data").glob("shards-*/0/*.sst"), key=lambda file: file.stat().st_size)
+        contents = bytearray(path.read_bytes())
+        contents[len(contents) // 2] ^= 1
+        path.write_bytes(contents)
+        cluster.run("start", 1)
+        cluster.cql(1, f"ALTER {replication % 2}")
+        done = subprocess.run([binary(), "nodetool", "-p", str(cluster.admin_port()), "repair", "k"],
+                              capture_output=True, text=True, timeout=120)
+        assert done.returncode == 2 and "127.0.0.1 has incomplete data" in done.stderr, done.stderr
+        nodetool(cluster, "scrub", "k", "t")
+        nodetool(cluster, "repair", "k")
+    finally:
+        cluster.destroy()

@@ -88,6 +88,10 @@ struct ManualRepair: Sendable {
             let keyspace = keyspaces.first(where: { metadata.isChangingReplication(of: $0) })
         {
             try operation.checkCancellation()
+            // Changes of replication take turns.
+            for changing in metadata.changes.compactMap(\.target?.keyspace) + [keyspace] {
+                try await services.requireNoLoss(in: changing, metadata)
+            }
             operation.note(wait: "Waiting for the replication change of \(keyspace) to end; see nodetool ringchanges")
             try await services.host.time.sleep(for: ManualRepair.pollInterval)
         }

@@ -362,9 +362,14 @@ struct MembershipRoutes: Sendable {
 
     /// Replaces the host IDs in a message with addresses, which operators recognize.
     static func withAddresses(_ message: String, _ metadata: ClusterMetadata?) -> String {
-        // Progress is polled often, and most of its texts name no node.
-        guard message.utf8.contains(UInt8(ascii: "-")) else { return message }
-        return (metadata?.members ?? []).reduce(message) { message, member in
+        // Progress is polled often, and its texts name few nodes.
+        let words: [String] = message.utf8.split {
+            !($0 == UInt8(ascii: "-") || Character(Unicode.Scalar($0)).isHexDigit)
+        }
+        .filter { $0.count == 36 }.map { String(decoding: $0, as: UTF8.self) }
+        if words.isEmpty { return message }
+        return (metadata?.members ?? []).filter { words.contains($0.id.description) }.reduce(message) {
+            message, member in
             message.replacing(member.id.description, with: member.internode.hostText)
         }
     }

@@ -314,6 +314,7 @@ protocol RepairServices: Sendable {
     var gossip: GossipLoop { get }
     var repair: NodeRepair { get }
     func waitForNewRanges(of keyspaces: [String], _ operation: Job) async throws
+    func requireNoLoss(in keyspace: String, _ clusterMetadata: ClusterMetadata) async throws(AdminFailure)
     func history(of options: RepairOptions) -> RepairHistory
 }
 
