@@ -3,27 +3,35 @@ import Coordination
 
 /// How long a quorum takes to answer a proposer. The times that order competing proposers follow from it.
 ///
-/// Each has a minimum, which allows for pauses and syncs. A time below `shortMilliseconds` changes none of them.
+/// Most have a minimum, which allows for pauses and syncs.
 struct RoundTime: Sendable, Hashable {
     let milliseconds: UInt16
 
+    /// The time of a proposer that keeps no place when it is refused.
     static let short: RoundTime = RoundTime(milliseconds: 0)
-    private static let shortMilliseconds: UInt16 = 50
+    private static let distantMilliseconds: UInt16 = 50
     /// This bounds how long a proposer that has failed can delay others.
     private static let longestMilliseconds: UInt16 = 1_000
+    /// After losing this many ballots, a request is taken to be starving.
+    private static let lostBallotLimit: Int = 4
 
-    init(milliseconds: UInt16) {
-        self.milliseconds =
-            milliseconds < RoundTime.shortMilliseconds ? 0 : min(milliseconds, RoundTime.longestMilliseconds)
-    }
+    init(milliseconds: UInt16) { self.milliseconds = min(milliseconds, RoundTime.longestMilliseconds) }
 
     /// Estimates the time from the response times of the fastest participants that make a quorum.
     ///
-    /// Only distance counts. A quorum within the datacenter is slow only if a node is sick, and the others must not wait for it.
-    /// Nor should they wait for a request that needs more than its timeout.
+    /// A long time counts only if it comes from distance. A quorum within the datacenter is slow only if a node is sick, and the
+    /// others must not wait for it. Nor should they wait for a request that needs more than its timeout.
+    ///
+    /// Any other time counts only for a starving request, because a place leaves the partition idle until its owner is back.
+    /// Without one, the request might never get its turn:
+    ///
+    /// 1. Its ballot takes 10 ms to reach the replicas.
+    /// 2. A proposer beside them begins a higher ballot every 5 ms.
     init(of participants: UInt64, for run: PaxosRun, _ view: ClusterView) {
         let (plan, rule): (ReplicaPlan, ConsistencyRequirement) = (run.plan, run.rule)
-        guard !rule.isMet(by: participants & plan.positions { plan.set.isLocal[$0] }) else {
+        let isNearby: Bool = rule.isMet(by: participants & plan.positions { plan.set.isLocal[$0] })
+        let isStarving: Bool = run.contentionCount >= RoundTime.lostBallotLimit || run.proposer.awaitsOutcome
+        guard isStarving || !isNearby else {
             self = .short
             return
         }
@@ -40,11 +48,12 @@ struct RoundTime: Sendable, Hashable {
             }
             (answered, nanoseconds) = (answered | 1 << UInt64(next.position), next.nanoseconds)
         }
-        self.init(milliseconds: UInt16(clamping: nanoseconds / 1_000_000))
-        if priority > run.request.timeouts.contention { self = .short }
+        self.init(milliseconds: UInt16(clamping: max(1, nanoseconds / 1_000_000)))
+        if (isDistant ? isNearby : !isStarving) || priority > run.request.timeouts.contention { self = .short }
     }
 
     var isShort: Bool { milliseconds == 0 }
+    var isDistant: Bool { milliseconds >= RoundTime.distantMilliseconds }
 
     /// Returns some quarters of a round, but no less than a minimum. Arithmetic on a `Duration` has 128 bits, and is much slower.
     private func quarters(_ count: Int, atLeast minimumMilliseconds: Int = 0) -> Duration {
@@ -56,10 +65,10 @@ struct RoundTime: Sendable, Hashable {
     /// How often a transaction that is still reading renews its priority.
     var renewalInterval: Duration { quarters(8, atLeast: 100) }
     /// How long a refused proposer keeps its place. It asks again within a round and a backoff.
-    var place: Duration { quarters(10) }
+    var place: Duration { quarters(10, atLeast: 10) }
     /// How long to wait for further responses after a rejection, which makes the round likely to fail.
     var rejectionTimeout: Duration { quarters(6, atLeast: 50) }
-    var longestBackoff: Duration { quarters(1, atLeast: 50) }
+    var longestBackoff: Duration { isShort || isDistant ? quarters(1, atLeast: 50) : quarters(2, atLeast: 2) }
     /// The time that a request has to use its first promise. The others have waited for it meanwhile.
     var turn: Duration { quarters(8) }
 }

@@ -30,7 +30,7 @@ extension PaxosCoordinator {
         run.contentionCount += 1
         // An abort takes four rounds. If they are long, each request in turn would give up halfway, and none would commit.
         let deadline: UInt64 = max(
-            run.deadlineNanoseconds, run.roundTime.isShort ? 0 : run.request.timeouts.contentionDeadline(host.time))
+            run.deadlineNanoseconds, run.roundTime.isDistant ? run.request.timeouts.contentionDeadline(host.time) : 0)
         let (since, timeouts, trace): (Int64, PaxosTimeouts, RequestTrace?) = (
             run.since, run.request.timeouts, run.trace
         )

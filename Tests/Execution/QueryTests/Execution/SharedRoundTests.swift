@@ -13,7 +13,7 @@ import Testing
 
 /// Conditional writes and transactions that meet in one partition, also between regions.
 @Suite struct SharedRoundTests {
-    private struct Answer: Sendable {
+    struct Answer: Sendable {
         let client: Int
         let number: Int
         let milliseconds: Int
@@ -22,7 +22,7 @@ import Testing
         var text: String? { try? result.get() }
     }
 
-    private func cluster(seed: UInt64 = 1, datacenters: [String] = ["a", "b", "c"]) throws -> ClusterUnderTest {
+    func cluster(seed: UInt64 = 1, datacenters: [String] = ["a", "b", "c"]) throws -> ClusterUnderTest {
         var replication = ["class": "org.apache.cassandra.locator.NetworkTopologyStrategy"]
         for name in datacenters { replication[name] = "\(datacenters.count { $0 == name })" }
         let cluster = try ClusterUnderTest(
@@ -33,14 +33,14 @@ import Testing
         return cluster
     }
 
-    private func setRoundTrip(_ milliseconds: Int, in cluster: ClusterUnderTest) throws {
+    func setRoundTrip(_ milliseconds: Int, in cluster: ClusterUnderTest) throws {
         let half = Duration.microseconds(milliseconds * 500)
         cluster.world.network.defaultLink.latency = SimulatedLatency(minimum: half, maximum: half + half / 50)
         cluster.world.network.defaultLink.splitProbability = 0
         try cluster.world.run(for: .seconds(2))
     }
 
-    private static func send(
+    static func send(
         _ text: String, to node: ClusterNode, _ level: Consistency = .quorum, serial: Consistency = .serial
     ) async -> Result<String, CQLError> {
         do {
@@ -51,7 +51,7 @@ import Testing
     }
 
     /// Runs one client for each coordinator. Each sends at least one request, and more until the time is over.
-    private func load(
+    func load(
         _ cluster: ClusterUnderTest, through coordinators: [Int], seconds: Int, level: Consistency = .quorum,
         meanwhile: @escaping @Sendable () async throws -> Void = {},
         _ statement: @escaping @Sendable (Int, Int) -> String
@@ -93,123 +93,26 @@ import Testing
         #expect(answers.map(\.milliseconds).sorted()[answers.count / 2] <= 3 * 80 * coordinatorCount)
     }
 
-    /// The first client renews a lease. Each read that meets it must not take a round trip after all others that have.
-    @Test(arguments: [false, true], [0, 1]) func serialReadsThatMeetAWriteDoNotQueue(readsOwnRow: Bool, writer: Int)
-        throws
-    {
-        let cluster = try cluster()
-        try cluster.run("INSERT INTO w (k, s) VALUES (0, 0) IF NOT EXISTS")
-        try setRoundTrip(80, in: cluster)
-        let (node, time) = (try #require(cluster.nodes[writer]), cluster.machines[0].host.time)
-        let answers = try load(cluster, through: Array(repeating: 0, count: 32), seconds: 6, level: .serial) {
-            for number in 1...7 {
-                try await time.sleep(for: .milliseconds(500))
-                let result = await Self.send(
-                    "UPDATE w SET s = \(number), v = 1 WHERE k = 0 AND c = 0 IF s = \(number - 1)", to: node)
-                #expect(try result.get().hasPrefix("true"))
-            }
-        } _: { client, _ in
-            "SELECT s FROM w WHERE k = 0 AND c IN (0, \(readsOwnRow ? client : 0))"
+    /// The writer begins several ballots while one of the first node is on its way.
+    @Test(arguments: [["a", "b", "b"], ["a", "a", "a"]], [6, 20, 40])
+    func aWriterBesideTheReplicasDoesNotStarveAnotherNode(datacenters: [String], milliseconds: Int) throws {
+        let cluster = try cluster(datacenters: datacenters)
+        var far = cluster.world.network.defaultLink
+        far.latency = SimulatedLatency(
+            minimum: .microseconds(500 * milliseconds), maximum: .microseconds(510 * milliseconds))
+        for other in cluster.machines[1...] {
+            cluster.world.network.setLink(from: cluster.machines[0], to: other, far)
+            cluster.world.network.setLink(from: other, to: cluster.machines[0], far)
         }
-        #expect(answers.allSatisfy { $0.text != nil && $0.milliseconds < 10 * 80 })
-        for own in Dictionary(grouping: answers, by: \.client).values {
-            let values = own.map { $0.text.flatMap { Int($0) } ?? 0 }
-            #expect(values == values.sorted() && values.last ?? 0 >= 5)
+        // The node learns the response times.
+        _ = try load(cluster, through: [0], seconds: 2) { _, _ in "UPDATE t SET v = 1 WHERE k = 1 IF EXISTS" }
+        let answers = try load(cluster, through: [0, 1], seconds: 3) { client, number in
+            client == 0 && number % 2 == 1
+                ? "BEGIN TRANSACTION UPDATE t SET v += 1 WHERE k = 0; COMMIT TRANSACTION"
+                : "UPDATE t SET v = v + 1 WHERE k = 0 IF EXISTS"
         }
-    }
-
-    /// The writer does not pause, and its node's queue does not keep it away from the readers.
-    @Test(arguments: 1...4 as ClosedRange<UInt64>) func serialReadsOfOtherRowsShareBallots(seed: UInt64) throws {
-        let cluster = try cluster(seed: seed)
-        for row in 0..<24 { try cluster.run("INSERT INTO w (k, c, v, s) VALUES (0, \(row), \(row), 0)", .all) }
-        try setRoundTrip(80, in: cluster)
-        let (node, time) = (try #require(cluster.nodes[1]), cluster.machines[0].host.time)
-        let answers = try load(cluster, through: Array(repeating: 0, count: 24), seconds: 6, level: .serial) {
-            var (number, end) = (0, time.monotonicNanoseconds + 5_000_000_000)
-            while time.monotonicNanoseconds < end {
-                number += 1
-                _ = try await Self.send("UPDATE w SET s = \(number) WHERE k = 0 IF s = \(number - 1)", to: node).get()
-            }
-        } _: { client, _ in
-            "SELECT v, s FROM w WHERE k = 0 AND c = \(client)"
-        }
-        #expect(answers.allSatisfy { $0.text?.hasPrefix("\($0.client) ") == true && $0.milliseconds < 15 * 80 })
-        for own in Dictionary(grouping: answers, by: \.client).values {
-            let values = own.map { $0.text?.split(separator: " ").last.flatMap { Int($0) } ?? 0 }
-            #expect(values == values.sorted() && values.last ?? 0 >= 5)
-        }
-    }
-
-    /// Each promise could have the last decision, and together they would fill the link.
-    @Test func serialReadsThatShareABallotDoNotEachFetchALargeDecision() throws {
-        let cluster = try cluster()
-        for row in 0..<48 { try cluster.run("INSERT INTO w (k, c, v) VALUES (0, \(row), \(row))", .all) }
-        try setRoundTrip(20, in: cluster)
-        let (node, time) = (try #require(cluster.nodes[1]), cluster.machines[0].host.time)
-        let map = (0..<8_000).map { "\($0): \($0 &* 2_654_435_761 % 1_000_003)" }.joined(separator: ", ")
-        let answers = try load(cluster, through: Array(repeating: 0, count: 48), seconds: 1, level: .serial) {
-            let end = time.monotonicNanoseconds + 1_000_000_000
-            while time.monotonicNanoseconds < end {
-                _ = try await Self.send("UPDATE w SET m = {\(map)} WHERE k = 0 AND c = 99 IF v = null", to: node).get()
-            }
-        } _: { client, _ in
-            "SELECT v FROM w WHERE k = 0 AND c = \(client)"
-        }
-        #expect(answers.allSatisfy { $0.text == "\($0.client)" && $0.milliseconds < 1_000 })
-    }
-
-    /// Together the rows are three times a send queue, and the only other replica that is up must return all of them.
-    @Test(arguments: [(60, 200_000), (240, 50_000)], [false, true])
-    func serialReadsOfLargeRowsDoNotOverflowALink(rows: (count: Int, byteCount: Int), hasWriter: Bool) throws {
-        let cluster = try cluster()
-        try cluster.change("CREATE TABLE ks.l (k int, c int, v int, b text, PRIMARY KEY (k, c))")
-        let value = incompressibleText(byteCount: rows.byteCount)
-        for row in 0..<rows.count {
-            try cluster.run("INSERT INTO l (k, c, v, b) VALUES (0, \(row), \(row), '\(value)')", .all)
-        }
-        cluster.kill(2)
-        cluster.world.network.defaultLink.windowByteCount = 2 << 20
-        try setRoundTrip(20, in: cluster)
-        let (node, time) = (try #require(cluster.nodes[1]), cluster.machines[0].host.time)
-        let answers = try load(cluster, through: Array(repeating: 0, count: rows.count), seconds: 1, level: .serial) {
-            let end = time.monotonicNanoseconds + 1_000_000_000
-            while hasWriter, time.monotonicNanoseconds < end {
-                _ = try await Self.send("UPDATE l SET v = 1 WHERE k = 0 AND c = -1 IF b = null", to: node).get()
-            }
-        } _: { client, _ in
-            "SELECT v FROM l WHERE k = 0 AND c = \(client)"
-        }
-        #expect(answers.filter { $0.text != "\($0.client)" }.prefix(2).map { "\($0)" } == [])
-        let traffic = try cluster.world.run { await node.group.coordination.services.messages.traffic() }
-        #expect(traffic.reduce(0) { $0 + Int($1.counts.sentBytes) } > rows.count * rows.byteCount)
-    }
-
-    /// The coordinator has missed the rows, so a guest is answered only if its promises come before the host's proposal.
-    @Test func serialReadsShareABallotAlthoughTheReplicasDiffer() throws {
-        let cluster = try cluster()
-        try cluster.change("CREATE TABLE ks.l (k int, c int, v int, b text, PRIMARY KEY (k, c))")
-        let value = incompressibleText(byteCount: 20_000)
-        for index in 1...2 {
-            try cluster.alone(index) { cluster in
-                for row in 0..<60 {
-                    try cluster.run(
-                        "INSERT INTO l (k, c, v, b) VALUES (0, \(row), \(row), '\(value)')", on: index, .one)
-                }
-            }
-        }
-        cluster.world.network.defaultLink.windowByteCount = 2 << 20
-        cluster.world.network.defaultLink.line = SimulatedLine(bytesPerSecond: 100 << 20)
-        try setRoundTrip(20, in: cluster)
-        let answers = try load(cluster, through: Array(repeating: 0, count: 60), seconds: 0, level: .serial) {
-            client, _ in
-            "SELECT v FROM l WHERE k = 0 AND c = \(client)"
-        }
-        #expect(answers.filter { $0.text != "\($0.client)" || $0.milliseconds > 400 }.prefix(2).map { "\($0)" } == [])
-    }
-
-    private func incompressibleText(byteCount: Int) -> String {
-        var random = SeededGenerator(seed: 1)
-        return String(decoding: (0..<byteCount).map { _ in UInt8(97 + random.below(26)) }, as: UTF8.self)
+        #expect(answers.filter { $0.text == nil || $0.milliseconds > 600 }.prefix(2).map { "\($0)" } == [])
+        #expect(try cluster.rows("SELECT v FROM t WHERE k = 0", .serial) == ["\(answers.count)"])
     }
 
     @Test func aConditionThatFailsTakesOneRoundTrip() throws {

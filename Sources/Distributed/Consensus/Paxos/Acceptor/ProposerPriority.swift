@@ -8,7 +8,7 @@ import Environment
 /// Safety does not depend on it, because a replica may always reject a ballot. The state is in memory only, and the
 /// entry of a failed coordinator soon expires.
 ///
-/// A refused proposer with long rounds also keeps its place. Otherwise nearly every request would abort the one before it:
+/// A refused proposer that states its round time also keeps its place. Otherwise nearly every request would abort the one before it:
 ///
 /// 1. An old request is refused, and needs a round to ask again.
 /// 2. The holder finishes, and a young request on its node gets the next promise at once.

@@ -61,6 +61,13 @@ extension PaxosCoordinator {
             read: read)
         (message.repeatable, message.isHolding) = (run.request.repeatable?.id, ballot.isNone && run.isHolding)
         (message.roundTime, message.isGuest) = (run.roundTime, isGuest)
+        if targets & plan.localBit != 0 {
+            let step: PrepareStep = PrepareStep(message, run.request.token, until: run.deadlineNanoseconds, on: replica)
+            step.collector = collector
+            step.start { collector.record($0) }
+            // Such a read ends at its first refusal, so the rows of the other replicas would be sent for nothing.
+            if run.isRead, ballot.isNone, collector.hasRefusal { return collector }
+        }
         for position in Positions(targets & plan.allPositions & ~plan.localBit) {
             let link: PeerLink = plan.link(at: position, of: view.messages)
             let outcome: SendOutcome = link.begin(
@@ -73,11 +80,6 @@ extension PaxosCoordinator {
             message.writePrefix(to: &link.output)
             message.write(to: &link.output)
             link.end()
-        }
-        if targets & plan.localBit != 0 {
-            let step: PrepareStep = PrepareStep(message, run.request.token, until: run.deadlineNanoseconds, on: replica)
-            step.collector = collector
-            step.start { collector.record($0) }
         }
         return collector
     }

@@ -84,15 +84,7 @@ extension PaxosRun {
         let collector: PrepareCollector = paxos.sendPrepare(
             ballot, request.limited(request.read), to: targets, within: limit, self)
         preparing = collector
-        guard let readers else {
-            return collector.notify(within: limit) { [self] in advance { prepared() } } ? nil : prepared()
-        }
-        readers.prepare(ballot, to: targets, self)
-        let resume: () -> Void = { [self] in
-            readers.collect(after: collector.round, self) { [self] in advance { prepared() } }
-        }
-        if !collector.notify(within: limit, resume) { resume() }
-        return nil
+        return collector.notify(within: limit) { [self] in advance { prepared() } } ? nil : prepared()
     }
 
     private func prepared() -> Proposer.Event? {
@@ -121,6 +113,13 @@ extension PaxosRun {
         trace?.add(isRead ? "Reading the committed rows" : "Reading existing values for CAS precondition")
         let round: PrepareRound = promises
         let page: MergedPage = round.mergedPage(isReversed: request.read.command.isReversed)
+        readers?.prepare(round.ballot, to: round.asked, self)
+        // If the replicas differ in these rows, they probably differ in those of the guests too.
+        if page.pages.count > 1,
+            readers?.notify(for: self, { [self] in advance { try evaluate([page], round) } }) == true
+        {
+            return nil
+        }
         if needsOnePage || page.covered?.clustering == nil { return try evaluate([page], round) }
         return wait("read for a Paxos round") { [self] in
             var begun: PartitionPages = PartitionPages(PartitionRead(request.read) { _ in false })

@@ -20,7 +20,7 @@ final class PaxosRun: @unchecked Sendable {
     var highest: Ballot = .none
     private var backoff = ContentionBackoff()
     var roundTime: RoundTime = .short
-    /// The last ballot, if it was sent with a long round time and has not been released.
+    /// The last ballot, if it was sent with a round time and has not been released.
     var lastingBallot: Ballot?
     private var hasHadTurn: Bool = false
     private var isExtendedForGuests: Bool = false
@@ -121,7 +121,7 @@ final class PaxosRun: @unchecked Sendable {
     /// Returns a random time to wait before the next ballot.
     func nextPause(isContended: Bool) -> Duration {
         if isContended { contentionCount += 1 }
-        return backoff.next(paxos.host.entropy, roundTime, isShort: isContended && !attempts.isEmpty)
+        return backoff.next(paxos.host.entropy, roundTime, isShort: isContended && proposer.awaitsOutcome)
     }
 
     func backOff(then resume: @escaping @Sendable () -> Void) {

@@ -116,6 +116,15 @@ package struct Proposer: Sendable {
         }
     }
 
+    /// Whether it must learn what became of a value before further decisions have pushed that out of the lineage.
+    var awaitsOutcome: Bool {
+        switch goal {
+        case .inspect: true
+        case .propose(let value): value.isIntent
+        default: !attempts.isEmpty
+        }
+    }
+
     /// Lets a request start again whose open values contain only the writes of other requests.
     package mutating func forgetAttempts() { attempts = [] }
 

@@ -5,8 +5,8 @@ import Storage
 
 /// The serial reads of other rows that use the ballots of a partition's holder, which is a read too.
 ///
-///     host's prepare ─┬─▶ host's promises ─▶ empty value ─▶ decided ─┬─▶ answer, if both quorums
-///     guest's prepare ┴─▶ guest's promises ──────────────────────────┘   have the same last decision
+///     host's promises ─┬─▶ empty value ─▶ decided ──────────────┬─▶ answer, if both quorums
+///                      └─▶ guest's prepare ─▶ guest's promises ─┘   have the same last decision
 ///
 /// To a replica, a guest is a further page of the host's read. With ballots of their own, the reads would take turns.
 ///
@@ -20,8 +20,8 @@ final class SharedBallot {
 
     func add(_ taken: [RoundGuest]) { guests += taken }
 
-    /// Sends the guests' reads with the ballot that the host has just sent, or without one. If they went first, a promise could
-    /// take as long as all their rows, and another proposer would overtake it.
+    /// Sends the guests' reads with a ballot that a quorum has promised, or without one. If they went with the host's prepare, the
+    /// rows for each refused ballot would delay the next one.
     func prepare(_ ballot: Ballot, to targets: UInt64, _ host: PaxosRun) {
         reads = guests.map { (guest: RoundGuest) in
             let responses: PrepareCollector = host.paxos.sendPrepare(
@@ -30,21 +30,17 @@ final class SharedBallot {
         }
     }
 
-    /// Calls `completion` when the host may go on with its promises. Guests' promises that arrive with them are counted first.
-    ///
-    /// If the replicas differ in the host's rows, they probably differ in others. The host then waits for its guests, because
-    /// it could not answer those whose promises came after its proposal.
-    func collect(after promises: PrepareRound, _ host: PaxosRun, _ completion: @escaping @Sendable () -> Void) {
-        var awaitedCount: Int = 1
+    /// Calls `completion` when the guests have their promises, or the host would lose its priority. Returns false instead if they
+    /// have them already. Rows that arrive after the host's proposal count only if the replicas agree.
+    func notify(for host: PaxosRun, _ completion: @escaping () -> Void) -> Bool {
+        let limit: Duration = min(host.roundTime.priority, host.remainingTime / 2)
+        var awaitedCount: Int = 0
         let arrived: () -> Void = {
             awaitedCount -= 1
-            if awaitedCount == 0 { host.paxos.loop.execute(completion) }
+            if awaitedCount == 0 { completion() }
         }
-        if promises.isPromised, promises.mergedPage(isReversed: false).pages.count > 1 {
-            let limit: Duration = min(host.roundTime.renewalInterval, host.remainingTime / 2)
-            for read in reads where read.responses.notify(within: limit, arrived) { awaitedCount += 1 }
-        }
-        arrived()
+        for read in reads where read.responses.notify(within: limit, arrived) { awaitedCount += 1 }
+        return awaitedCount > 0
     }
 
     func noteProposal() {
@@ -53,7 +49,7 @@ final class SharedBallot {
 
     /// Answers the guests after the host has succeeded with these promises.
     func succeed(after promises: PrepareRound, within limit: Duration) {
-        invariant(reads.count == guests.count, "every guest has been read with the host's last prepare")
+        invariant(reads.count == guests.count, "every guest has been read with the host's last ballot")
         for (guest, read) in zip(guests, reads) {
             let answer: () -> Void = {
                 guest.finish(SharedBallot.end(of: guest, read.responses.round, isEarly: read.isEarly, after: promises))
