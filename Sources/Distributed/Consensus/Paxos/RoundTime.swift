@@ -17,7 +17,7 @@ struct RoundTime: Sendable, Hashable {
 
     init(milliseconds: UInt16) { self.milliseconds = min(milliseconds, RoundTime.longestMilliseconds) }
 
-    /// Estimates the time from the response times of the fastest participants that make a quorum.
+    /// The time that a request sends with its next prepare.
     ///
     /// A long time counts only if it comes from distance. A quorum within the datacenter is slow only if a node is sick, and the
     /// others must not wait for it. Nor should they wait for a request that needs more than its timeout.
@@ -27,14 +27,25 @@ struct RoundTime: Sendable, Hashable {
     ///
     /// 1. Its ballot takes 10 ms to reach the replicas.
     /// 2. A proposer beside them begins a higher ballot every 5 ms.
-    init(of participants: UInt64, for run: PaxosRun, _ view: ClusterView) {
+    static func next(of participants: UInt64, for run: PaxosRun, _ view: ClusterView) -> RoundTime {
         let (plan, rule): (ReplicaPlan, ConsistencyRequirement) = (run.plan, run.rule)
         let isNearby: Bool = rule.isMet(by: participants & plan.positions { plan.set.isLocal[$0] })
         let isStarving: Bool = run.contentionCount >= RoundTime.lostBallotLimit || run.proposer.awaitsOutcome
-        guard isStarving || !isNearby else {
-            self = .short
-            return
+        guard isStarving || !isNearby else { return .short }
+        func counts(_ time: RoundTime) -> Bool {
+            (time.isDistant ? !isNearby : isStarving) && time.priority <= run.request.timeouts.contention
         }
+        let expected: RoundTime = RoundTime.expected(of: participants, plan, rule, view)
+        // After one delay, the response times stay high for seconds.
+        let recent: RoundTime =
+            !isStarving || run.lostRound.isShort || expected.isDistant && counts(expected) ? expected : run.lostRound
+        return counts(recent) ? recent : .short
+    }
+
+    /// Estimates the time from the response times of the fastest participants that make a quorum.
+    private static func expected(
+        of participants: UInt64, _ plan: ReplicaPlan, _ rule: ConsistencyRequirement, _ view: ClusterView
+    ) -> RoundTime {
         view.messages.refreshConditions()
         var (answered, nanoseconds): (UInt64, UInt64) = (participants & plan.localBit, 0)
         while !rule.isMet(by: answered), answered != participants {
@@ -48,8 +59,7 @@ struct RoundTime: Sendable, Hashable {
             }
             (answered, nanoseconds) = (answered | 1 << UInt64(next.position), next.nanoseconds)
         }
-        self.init(milliseconds: UInt16(clamping: max(1, nanoseconds / 1_000_000)))
-        if (isDistant ? isNearby : !isStarving) || priority > run.request.timeouts.contention { self = .short }
+        return RoundTime(milliseconds: UInt16(clamping: max(1, nanoseconds / 1_000_000)))
     }
 
     var isShort: Bool { milliseconds == 0 }

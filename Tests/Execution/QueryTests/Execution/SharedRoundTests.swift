@@ -93,26 +93,44 @@ import Testing
         #expect(answers.map(\.milliseconds).sorted()[answers.count / 2] <= 3 * 80 * coordinatorCount)
     }
 
-    /// The writer begins several ballots while one of the first node is on its way.
-    @Test(arguments: [["a", "b", "b"], ["a", "a", "a"]], [6, 20, 40])
-    func aWriterBesideTheReplicasDoesNotStarveAnotherNode(datacenters: [String], milliseconds: Int) throws {
-        let cluster = try cluster(datacenters: datacenters)
-        var far = cluster.world.network.defaultLink
-        far.latency = SimulatedLatency(
-            minimum: .microseconds(500 * milliseconds), maximum: .microseconds(510 * milliseconds))
-        for other in cluster.machines[1...] {
-            cluster.world.network.setLink(from: cluster.machines[0], to: other, far)
-            cluster.world.network.setLink(from: other, to: cluster.machines[0], far)
+    /// One client writes beside the replicas, and begins several ballots while one of the first node is on its way. That node's
+    /// response times are unknown, or still show an earlier delay.
+    @Test(arguments: seeds(12, long: 100)) func noDistanceStarvesACoordinator(seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        let datacenters = [["a", "a", "a"], ["a", "b", "b"]][random.below(2)]
+        let (cluster, milliseconds) = (
+            try cluster(seed: seed, datacenters: datacenters), random.below(datacenters[1] == "a" ? 42 : 100)
+        )
+        func setDistance(_ milliseconds: Int) {
+            var far = cluster.world.network.defaultLink
+            far.latency = SimulatedLatency(
+                minimum: .microseconds(50 + 500 * milliseconds), maximum: .microseconds(100 + 510 * milliseconds))
+            far.splitProbability = 0
+            for other in cluster.machines[1...] {
+                cluster.world.network.setLink(from: cluster.machines[0], to: other, far)
+                cluster.world.network.setLink(from: other, to: cluster.machines[0], far)
+            }
         }
-        // The node learns the response times.
-        _ = try load(cluster, through: [0], seconds: 2) { _, _ in "UPDATE t SET v = 1 WHERE k = 1 IF EXISTS" }
-        let answers = try load(cluster, through: [0, 1], seconds: 3) { client, number in
-            client == 0 && number % 2 == 1
-                ? "BEGIN TRANSACTION UPDATE t SET v += 1 WHERE k = 0; COMMIT TRANSACTION"
-                : "UPDATE t SET v = v + 1 WHERE k = 0 IF EXISTS"
+        if random.oneIn(2) {
+            setDistance(200 + random.below(500))
+            _ = try load(cluster, through: [0], seconds: 1) { _, _ in "UPDATE t SET v = 1 WHERE k = 1 IF EXISTS" }
+            try cluster.world.run(for: .milliseconds(700))
         }
-        #expect(answers.filter { $0.text == nil || $0.milliseconds > 600 }.prefix(2).map { "\($0)" } == [])
-        #expect(try cluster.rows("SELECT v FROM t WHERE k = 0", .serial) == ["\(answers.count)"])
+        setDistance(milliseconds)
+        let write = "UPDATE t SET v = v + 1 WHERE k = 0 IF EXISTS"
+        let transaction =
+            "BEGIN TRANSACTION UPDATE t SET v += 1 WHERE k = 0; UPDATE t SET v = 1 WHERE k = 2; COMMIT TRANSACTION"
+        let statements = (0..<2).map { _ in random.oneIn(2) ? write : transaction }
+        let answers = try load(cluster, through: [0, 1], seconds: 2) { client, _ in statements[client] }
+        let failures = answers.filter { $0.text == nil }
+        // The writer may decide more values than the lineage holds before the other client can ask about its own.
+        let timeouts = failures.filter {
+            if case .failure(.casWriteUnknown) = $0.result { $0.milliseconds > 1_000 } else { true }
+        }
+        #expect(timeouts.map { "\($0)" } == [], "\(datacenters), \(milliseconds) ms, \(statements)")
+        #expect(failures.count <= 1 + answers.count { $0.client == 0 } / 10)
+        let sum = try #require(Int(try cluster.rows("SELECT v FROM t WHERE k = 0", .serial)[0]))
+        #expect((answers.count - failures.count...answers.count).contains(sum))
     }
 
     @Test func aConditionThatFailsTakesOneRoundTrip() throws {

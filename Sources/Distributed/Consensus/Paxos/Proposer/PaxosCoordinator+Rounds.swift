@@ -51,7 +51,7 @@ extension PaxosCoordinator {
         let (plan, trace): (ReplicaPlan, RequestTrace?) = (run.plan, isGuest ? nil : run.trace)
         // A keyspace that had no replicas has no owners to read from.
         let gaining: UInt64 = plan.set.isHandedOver || plan.readers == 0 ? 0 : ~plan.readers
-        if view.messages.formats >= .distantRounds { run.roundTime = RoundTime(of: targets, for: run, view) }
+        if view.messages.formats >= .distantRounds { run.roundTime = RoundTime.next(of: targets, for: run, view) }
         let collector: PrepareCollector = PrepareCollector(
             PrepareRound(ballot, run.rule, asked: targets, gaining: gaining),
             RoundTargets(positions: targets, plan: plan, view: view), for: run)

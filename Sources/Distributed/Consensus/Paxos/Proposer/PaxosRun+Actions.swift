@@ -84,10 +84,11 @@ extension PaxosRun {
         let collector: PrepareCollector = paxos.sendPrepare(
             ballot, request.limited(request.read), to: targets, within: limit, self)
         preparing = collector
-        return collector.notify(within: limit) { [self] in advance { prepared() } } ? nil : prepared()
+        return collector.notify(within: limit) { [self] in advance { prepared(within: limit) } }
+            ? nil : prepared(within: limit)
     }
 
-    private func prepared() -> Proposer.Event? {
+    private func prepared(within limit: Duration) -> Proposer.Event? {
         guard let round = preparing.take()?.round else { return nil }
         highest = max(highest, round.highest)
         lastingBallot = roundTime.isShort ? nil : round.ballot
@@ -98,6 +99,8 @@ extension PaxosRun {
         } else {
             received = rule.received(round.promised)
             if round.hasMetOlderRequest { hasYielded = true }
+            let milliseconds: UInt16 = UInt16(clamping: (limit - remainingTime).clampedNanoseconds / 1_000_000)
+            if milliseconds > 0 { lostRound = RoundTime(milliseconds: milliseconds) }
         }
         return .prepared(round)
     }

@@ -20,6 +20,8 @@ final class PaxosRun: @unchecked Sendable {
     var highest: Ballot = .none
     private var backoff = ContentionBackoff()
     var roundTime: RoundTime = .short
+    /// How long the last refused prepare took, of those that took a millisecond or more.
+    var lostRound: RoundTime = .short
     /// The last ballot, if it was sent with a round time and has not been released.
     var lastingBallot: Ballot?
     private var hasHadTurn: Bool = false
