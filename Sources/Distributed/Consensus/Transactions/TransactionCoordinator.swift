@@ -160,8 +160,9 @@ package final class TransactionCoordinator: Sendable {
     private func lock(_ parts: [TransactionPart]) async throws {
         var last: Token?
         for part in parts.sorted(by: { $0.token < $1.token }) where part.token != last {
-            _ = try await each([part]) { $0.lock($1) }
             last = part.token
+            if part.run.paxos.loop.isCurrent, part.run.enterIfFree() { continue }
+            _ = try await each([part]) { $0.lock($1) }
         }
     }
 
