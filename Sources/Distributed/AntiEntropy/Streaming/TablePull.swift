@@ -50,8 +50,9 @@ struct TablePull: Sendable {
         case surplus(upTo: Int64)
 
         func copies(_ sourceByteCount: Int, besides ownByteCount: Int) -> Bool {
-            TransferPlan.isLittle(
-                self == .newRange ? ownByteCount / 4 : ownByteCount, of: self == .differences ? 0 : sourceByteCount)
+            // A range inside one block of rows is estimated at a byte for each SSTable, however large its values are.
+            let own: Int = self == .newRange && ownByteCount > 0 ? max(256, ownByteCount / 4) : ownByteCount
+            return TransferPlan.isLittle(own, of: self == .differences ? 0 : sourceByteCount)
         }
 
         var surplusTimestamp: Int64? {

@@ -114,6 +114,22 @@ import Testing
         }
     }
 
+    /// The values are in chunks, and one block has all rows, so the index tells nothing about the size of a range.
+    @Test(arguments: [false, true]) func narrowRangesOfLargeRowsAreNotStoredTwice(isResumable: Bool) throws {
+        try StreamWorld(seed: 1).run(shards: [1, 1]) { test in
+            let rows = test.partitions(0..<40, byteCount: 100 << 10)
+            for node in test.nodes { try await node.store(rows) }
+            let size = try await test.nodes[1].storedByteCount()
+            for index in 0..<16 as Range<UInt64> {
+                let tokens = Token(ordinal: index << 60 + 1)...Token(ordinal: index << 60 + 15 << 56)
+                var pull = test.pull(TokenRanges([tokens]).ranges)
+                pull.isResumable = isResumable
+                try await test.nodes[1].receiver.pull(pull) { _, _ in }
+            }
+            #expect(try await test.nodes[1].storedByteCount() == size)
+        }
+    }
+
     @Test func aRowThatOutlastsTheRequestTimeoutArrivesInPieces() throws {
         let test = StreamWorld(seed: 1)
         (test.settings.bytesPerSecond, test.settings.entireSSTableByteCount) = (4_096, .max)
